@@ -46,13 +46,16 @@ impl Lesson {
     }
 }
 
-/// Where a race has failed.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+/// Where a race has failed, or which poison has done harm.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Focus {
     /// For each scene up to its own, the number of earlier ones whose actors work. Later scenes depend on that.
     pub(crate) scenes: Vec<usize>,
     /// The held actor, the key of its step, and how often it has taken that before. Without one, they take turns.
     pub(crate) hold: Option<(usize, String, usize)>,
+    /// The damage of a request, in words.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) poison: Option<String>,
 }
 
 /// How programs come to forget what they have in memory, the cheapest way first.

@@ -13,7 +13,7 @@ pub struct Timelines {
     /// An aftermath has this in their place.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub trail: Option<Trail>,
-    /// Set for a race.
+    /// Set for a race, and for poison in a run that is [compared](crate::COMPARED).
     #[serde(skip_serializing_if = "Option::is_none")]
     pub focus: Option<crate::lesson::Focus>,
     /// Set for a race in a run that is [compared](crate::COMPARED), unless only its focus was tried.

@@ -86,6 +86,19 @@ fn mixed_stages_are_skipped_only_if_both_versions_do_the_same() {
     assert!(!text.contains("Skipped:"), "{text}");
 }
 
+#[test]
+fn a_stage_is_skipped_only_if_no_changed_code_runs_in_it() {
+    needs_programs!();
+    let Some(project) = Project::new("") else { return };
+    let rehearse = "hogwash survive --from HEAD --jobs 1 --set workload.regressions=off";
+    let words = ["Can it roll out? yes", "rolled back? yes", "and 2 stages without changed code"];
+    let text = project.run(&format!("sed -i 's/\\bcontact\\b/sent/' app.py; {rehearse}"), 0, &words);
+    assert!(!text.contains("repeated or incomplete"), "{text}");
+    // The read now fails on a contact without an address, which the recording lacks.
+    let edit = "sed -i 's/: address}/: address.strip()}/' app.py";
+    project.run(&format!("{edit}; {rehearse}"), 1, &["on rows that are"]);
+}
+
 /// As gunicorn does, the master listens, and replaces each worker that ends. A worker refuses a newer schema.
 const MASTER: &str = r#"sed -i '$d' app.py; cat >>app.py <<'END'
 import os, sys, time

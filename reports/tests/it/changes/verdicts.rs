@@ -56,6 +56,74 @@ fn a_count_that_is_accepted_to_differ_is_no_lost_data_among_more_rows() {
 }
 
 #[test]
+fn an_access_check_that_no_recorded_request_meets_must_stay() {
+    needs_programs!();
+    let owners = r#"sed -i 's/x-user/authorization/' web.py smoke.hurl
+sed -i '/^    if path == ".prices"/i\    if path == "/tickets/1":
+        row = db.execute("SELECT owner, title FROM tickets WHERE id = 1").fetchone()
+        return (200, dict(row)) if row["owner"] == user else (404, {})' web.py
+printf '
+GET http://localhost:8000/tickets/1
+authorization: ann
+' >>smoke.hurl"#;
+    let Some(project) = Project::new(&format!(
+        "{DESK}
+{owners}"
+    )) else {
+        return;
+    };
+    for (edit, code, words) in [
+        (
+            "s/ == user else/ else/",
+            1,
+            "with the login of request 2 (POST /tickets), the answer is 200, and was 404",
+        ),
+        ("s/if not user/& and method != \"PUT\"/", 0, "without a login, the answer is 200, and was 401"),
+        ("s/else (404/else (403/", 0, "no finding"),
+    ] {
+        let rehearse = "hogwash survive --from HEAD --only change:rollout";
+        project.run(&format!("git checkout -q .; sed -i '{edit}' web.py; {rehearse}"), code, &[words]);
+    }
+}
+
+/// Each mail has a random code. The desk lists no tickets until a user has confirmed one, and a third ticket follows.
+const CONFIRMED: &str = r#"
+sed -i 's/^import os/import os, secrets/; s/^def send.*/&\n    code = secrets.token_hex(8)\n    sqlite3.connect("\/data\/desk.db", isolation_level=None).execute("INSERT INTO codes VALUES (?, 0)", [code])/
+    s/"\\r\\nThanks/f"\\r\\nCode {code}/' mail.py
+sed -i 's/^]/"CREATE TABLE codes (code, used)"]/; /^def route/r /dev/stdin' web.py <<'END'
+    if path == "/confirm":
+        return 200 if db.execute("UPDATE codes SET used = 1 WHERE code = ?", [body["code"]]).rowcount else 400, {}
+    if method == "GET" and not db.execute("SELECT 1 FROM codes WHERE used").fetchall():
+        return 409, {}
+END
+sed -i '/bob@example.com/r /dev/stdin' smoke.hurl <<'END'
+
+GET http://localhost:8025/api/v1/message/latest
+HTTP 200
+[Captures]
+code: jsonpath "$.Text" regex /Code (\w+)/
+
+POST http://localhost:8000/confirm
+{"code": "{{code}}"}
+HTTP 200
+
+POST http://localhost:8000/tickets
+x-user: ann
+{"title": "No toner", "hours": 1, "mail": "ann@example.com"}
+END"#;
+
+#[test]
+fn no_request_needs_the_mail_of_a_stopped_worker_and_queued_jobs_are_still_taken_over() {
+    needs_programs!();
+    let Some(project) = Project::new(&format!("{DESK}{CONFIRMED}")) else { return };
+    let rehearse = "hogwash survive --from HEAD --only queued-jobs";
+    project.run(&format!("echo '# a comment' >>mail.py; {rehearse}"), 0, &["has queued: works"]);
+    let edit = r#"sed -i 's/\(outbox.*\)body."mail"./\1"to " + body["mail"]/' web.py
+        sed -i 's/send(address)/send(address[3:])/' mail.py"#;
+    project.run(&format!("{edit}; {rehearse}"), 1, &["if the old version has queued it"]);
+}
+
+#[test]
 fn ids_from_successive_microseconds_differ() {
     needs_programs!();
     let edit = r"sed -i 's/^import json/import json, time/
@@ -153,7 +221,7 @@ printf '\nGET http://localhost:8000/all\n' >>smoke.hurl; sed -i 's/::-1]/& + "$s
     let Some(project) = Project::new(&format!("{DESK}{ACCOUNTS}{all}")) else { return };
     for (edit, code, words) in [
         ("s/ DESC//", 0, "`Printer jams` now comes before `No sound`"),
-        ("s/len(rows)/& - 1/", 0, "Warning: GET /all gives another count or order"),
+        ("s/len(rows)/& - 1/", 0, "Warning: GET /all gives another value or order"),
         ("s/len(rows)/0/", 1, "it gives `0` instead of `2` in `total`"),
         ("s/.::-1. + .........//", 1, "it stores the password as plain text"),
         ("s/title FROM tickets/title, hash FROM users, tickets/", 1, "the hash of a password"),

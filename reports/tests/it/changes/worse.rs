@@ -149,6 +149,20 @@ fn an_answer_that_is_slow_anyway_is_no_failure_to_recover() {
     project.run(script, 0, &["Warning: POST /wallets/{id}/deposits takes 8.1 s"]);
 }
 
+#[test]
+fn poison_fails_only_if_the_old_version_gets_over_it() {
+    needs_programs!();
+    let fragile = "sed -i 's/: address}/: address.strip()}/' app.py";
+    let rehearse = "hogwash survive --from HEAD --jobs 1 --no-lines --only 'worse:POST /contacts:poison'";
+    for (old, edit, code, words) in [
+        ("", fragile, 1, "Before:    the old version passes the same question"),
+        (fragile, "sed -i 's/\\brows\\b/found/' app.py", 0, "1 with harm that the old version has too"),
+    ] {
+        let Some(project) = Project::new(old) else { return };
+        project.run(&format!("{edit}; {rehearse}"), code, &[words]);
+    }
+}
+
 /// Lets two replicas roll, and makes each deposit under the lock of a file.
 const LOCKED: &str = r#"sed -i 's|^services:|  rollout: rolling\nvolumes: { data: {} }\n&|; s|, /data\]|, "data:/data"]|
       s|"8000:8000"\]|"8000"]\n    deploy: { replicas: 2 }|; s/ATOMIC: 1/ATOMIC: 0/' compose.yaml

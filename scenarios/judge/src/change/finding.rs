@@ -64,7 +64,7 @@ pub enum Harm {
     ThirdValue,
     /// The new version alone gives an empty field or list where the old one gives values.
     Emptied,
-    /// It gives another count or order for the same data.
+    /// It gives another value or order for the same data.
     OtherResult,
     /// It accepts a request that was refused as invalid.
     Lenient,

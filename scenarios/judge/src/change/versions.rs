@@ -222,7 +222,8 @@ fn unaccepted(examiner: &Examiner, new: &Alone, found: Vec<Finding>, upgrade: &A
     if all.iter().chain(&upgrade.findings).all(|one| one.harm >= Harm::Link) {
         fingerprint_together(&mut rest, &new.book.script.sent);
         examiner.drop_accepted(&mut rest, |one| one);
-        all.append(&mut rest);
+        let has_failure = rest.iter().any(|one| one.harm < Harm::Link);
+        all.extend(rest.into_iter().filter(|one| one.harm < Harm::Link || !has_failure));
     }
     all
 }

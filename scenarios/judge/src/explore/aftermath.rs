@@ -141,6 +141,9 @@ pub(super) struct Report {
     /// The call that a pile or a leak is about, so that its line can be found.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) timeline: Vec<Event>,
+    /// The poison that another version gets first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) focus: Option<crate::lesson::Focus>,
 }
 
 impl Report {
@@ -150,7 +153,7 @@ impl Report {
         let disturbance = Disturbance::Aftermath { cause, harms: Vec::new() };
         let mut comparison = Comparison::new(operation.to_owned(), disturbance, trial);
         (comparison.accepted, comparison.setup.is_new_check) = (accepted.clone(), true);
-        Self { comparison, trail: None, strain: None, timeline: Vec::new() }
+        Self { comparison, trail: None, strain: None, timeline: Vec::new(), focus: None }
     }
 
     /// Returns whether it is a finding now. The team may have accepted that harm.

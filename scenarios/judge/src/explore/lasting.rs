@@ -111,8 +111,8 @@ impl Lab {
         self.check_operations(listed.iter().filter_map(|listed| self.operation_of(listed.exchange))).await?;
         let report = match (listed, Interruption::of(id)) {
             (Some(Listed { exchange, kind, .. }), _) => match kind {
-                Kind::Poison(_) => self.with_poison(exchange, self.new_damage(exchange), false).await,
-                Kind::Encoding => self.with_poison(exchange, self.encoding_damage(exchange), true).await,
+                Kind::Poison(_) => self.with_poison(id, exchange, self.new_damage(exchange), false).await,
+                Kind::Encoding => self.with_poison(id, exchange, self.encoding_damage(exchange), true).await,
                 Kind::Pile(at) => self.with_pile(exchange, at).await,
                 Kind::Leak => self.with_repeats(exchange).await,
                 Kind::Zeros(store) => self.with_zeros(exchange, &store).await,

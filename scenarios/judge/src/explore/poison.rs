@@ -100,9 +100,10 @@ struct Searched {
 }
 
 impl Lab {
-    /// Sends the damaged forms of each of the `fields`. If it `is_brief`, their aftermath has no restart.
+    /// Answers the question `id` with the damaged forms of each of the `fields`. If it `is_brief`, their aftermath has no restart.
     pub(super) async fn with_poison(
         &self,
+        id: &str,
         exchange: usize,
         mut fields: Vec<Vec<Poison>>,
         is_brief: bool,
@@ -154,16 +155,16 @@ impl Lab {
             }
         }
         programs::judge_loops(true);
+        if let Some(known) = Box::pin(client.at_focus(id, &all, &report)).await {
+            return Ok(known);
+        }
         let mut damaged = all.clone();
         damaged.retain(|one| one.validity == Validity::Damaged);
         let report = client.judge(all, report, self.application.has_past()).await?;
         // A new check only warns against an older baseline, so its harm must not hide one that fails.
         let is_new = |one: &Report| one.comparison.setup.since >= Some(Release::V0_10);
         if is_new(&report) && !damaged.is_empty() && Box::pin(client.starts_over()).await {
-            let mut other = Report::new(name, Lasting::Poison, &self.terms.accepted);
-            other.comparison.setup.state.recorded = exchange;
-            other.comparison.context.unseen.clone_from(&report.comparison.context.unseen);
-            let other = Box::pin(client.judge(damaged, other, false)).await.ok();
+            let other = Box::pin(client.judge(damaged, client.anew(&report), false)).await.ok();
             return Ok(other.filter(|other| other.is_finding() && !is_new(other)).unwrap_or(report));
         }
         Ok(report)
@@ -182,6 +183,24 @@ fn sampled(all: Vec<Poison>) -> Vec<Poison> {
 }
 
 impl Client<'_> {
+    /// A report without harm, which has the gaps of an `earlier` one.
+    fn anew(&self, earlier: &Report) -> Report {
+        let Ordinary { lab, exchange, .. } = self.ordinary;
+        let mut report = Report::new(&lab.operations.names[exchange], Lasting::Poison, &lab.terms.accepted);
+        report.comparison.setup.state.recorded = exchange;
+        report.comparison.context.unseen.clone_from(&earlier.comparison.context.unseen);
+        report
+    }
+
+    /// The result of the one of `all` that has harmed another version in the question `id`, unless the search can go on after it.
+    async fn at_focus(&self, id: &str, all: &[Poison], so_far: &Report) -> Option<Report> {
+        let lab = self.ordinary.lab;
+        let words = lab.lesson.focus.get(id)?.poison.as_ref()?;
+        let alike = Vec::from_iter(all.iter().filter(|one| one.words() == *words).cloned());
+        let report = self.judge(alike, self.anew(so_far), false).await.ok()?;
+        lab.is_harmed.get().then_some(report)
+    }
+
     async fn judge(
         &self,
         mut all: Vec<Poison>,

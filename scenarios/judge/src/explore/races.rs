@@ -225,7 +225,7 @@ impl Worst {
         let (mut blocking, mut failing) = (Vec::new(), None);
         for schedule in schedules {
             let hold = schedule.as_ref();
-            let focus = Focus { scenes: self.offered.clone(), hold: hold.map(Hold::address) };
+            let focus = Focus { scenes: self.offered.clone(), hold: hold.map(Hold::address), poison: None };
             if self.wanted.as_ref().is_some_and(|wanted| wanted.hold != focus.hold)
                 || hold.is_some_and(|hold| blocking.iter().any(|earlier| hold.keeps_locks_of(earlier)))
             {

@@ -44,7 +44,7 @@ pub(crate) fn headline(Finding { harm, subject, stage, differences, .. }: &Findi
         Harm::NoRollback => format!("The old {subject} doesn't run after the new version"),
         Harm::NoResume => format!("{subject} can't run again {when}"),
         Harm::Link => format!("A page's link or form, {subject}, breaks {when}"),
-        Harm::OtherResult => format!("{subject} gives another count or order {when}"),
+        Harm::OtherResult => format!("{subject} gives another value or order {when}"),
         Harm::Emptied => format!("{subject} gives less data {when}"),
         Harm::ThirdValue => format!("{subject} gives a value of neither version {when}"),
     }

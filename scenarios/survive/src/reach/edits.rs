@@ -138,6 +138,7 @@ impl Edits {
 
     fn watch(&mut self, named: &mut Other, changed: &ChangedFile, plan: &Plan) -> Result<(), Obstacle> {
         let read = |file: &Option<PathBuf>| std::fs::read(file.as_ref()?).ok();
+        // A build also removes classes.
         named.compiled = changed.compiled().filter(|kind| changed.new.is_some() || *kind == Compiled::Jvm);
         let content = read(&changed.new).ok_or(Obstacle::Deleted)?;
         let unknown = if content.contains(&0) { Obstacle::Binary } else { Obstacle::OtherKind };

@@ -6,6 +6,7 @@ use crate::explore::Skip;
 use crate::explore::aftermath::ordinary::Ordinary;
 use crate::explore::aftermath::refusals::Counted;
 use crate::explore::aftermath::{Found, Report, Stop, harm_in};
+use crate::lesson::Focus;
 use crate::requests::damage::{Poison, Validity};
 use invariants::effects::Damage;
 use invariants::outcomes::Request;
@@ -121,6 +122,9 @@ impl Client<'_> {
         }
         // Each smaller request costs a restart, and two versions are compared only by their damage.
         let is_compared = lab.application.is_compared() && lab.application.has_past();
+        if let ([poison], true) = (&case.poison[..], is_compared) {
+            report.focus = Some(Focus { poison: Some(poison.words()), ..Focus::default() });
+        }
         let is_final = lab.is_screening || is_compared || case.found.harm.damage == Damage::Spin;
         let case = if is_final { case } else { inquiry.shrunk(case).await? };
         Ok(inquiry.conclude(case, report, all).await)
