@@ -90,7 +90,7 @@ impl Rehearsal {
                 });
                 self.answers.push(*answer);
             }
-            News::Outline(outline) => self.outline = Some(outline),
+            News::Outline(outline) => self.outline = Some(*outline),
         }
     }
 

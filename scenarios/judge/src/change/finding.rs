@@ -390,7 +390,7 @@ pub enum News {
     /// A question has its answer.
     Answer(Box<Answer>),
     /// The upgrade is over, and the other questions follow from this.
-    Outline(super::Outline),
+    Outline(Box<super::Outline>),
     /// One of those is over.
     Probed(super::Probed),
 }

@@ -83,7 +83,7 @@ pub(super) async fn run(
     let command = Command::read(setting);
     if let Command::Study(depth) = command {
         if depth > Depth::Start {
-            tell(&News::Outline(outline));
+            tell(&News::Outline(outline.into()));
         }
         return Ok(());
     }
@@ -116,7 +116,7 @@ fn chosen(Agenda { mut items, .. }: Agenda, command: &Command) -> Vec<Item> {
 /// Ends a rehearsal that has no stages to ask.
 async fn end_early() -> Result<(), String> {
     linux::branch::point().await;
-    tell(&News::Outline(Outline { is_settled: true, ..Outline::default() }));
+    tell(&News::Outline(Outline { is_settled: true, ..Outline::default() }.into()));
     Ok(())
 }
 
