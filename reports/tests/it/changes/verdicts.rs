@@ -59,17 +59,13 @@ fn a_count_that_is_accepted_to_differ_is_no_lost_data_among_more_rows() {
 fn an_access_check_that_no_recorded_request_meets_must_stay() {
     needs_programs!();
     let owners = r#"sed -i 's/x-user/authorization/' web.py smoke.hurl
-sed -i '/^    if path == ".prices"/i\    if path == "/tickets/1":
+sed -i '/^        return 401/r /dev/stdin' web.py <<'END'
+    if path == "/tickets/1":
         row = db.execute("SELECT owner, title FROM tickets WHERE id = 1").fetchone()
-        return (200, dict(row)) if row["owner"] == user else (404, {})' web.py
-printf '
-GET http://localhost:8000/tickets/1
-authorization: ann
-' >>smoke.hurl"#;
-    let Some(project) = Project::new(&format!(
-        "{DESK}
-{owners}"
-    )) else {
+        return (200, dict(row)) if row["owner"] == user else (404, {})
+END
+printf '\nGET http://localhost:8000/tickets/1\nauthorization: ann\n' >>smoke.hurl"#;
+    let Some(project) = Project::new(&format!("{DESK}\n{owners}")) else {
         return;
     };
     for (edit, code, words) in [

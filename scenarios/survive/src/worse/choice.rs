@@ -304,7 +304,7 @@ mod tests {
             ("stop", false, true, "1", false),
             ("stop", true, false, "1", false),
             ("stop", true, true, "2", false),
-            ("crash", true, true, "1", false),
+            ("crash-before", true, true, "1", false),
         ] {
             let id = format!("PUT /a:{fault}:web>db:INSERT a");
             let question = Question::of_experiment(&judge::Experiment {
