@@ -82,10 +82,10 @@ printf '\nGET http://localhost:8000/tickets/1\nauthorization: ann\n' >>smoke.hur
     }
 }
 
-/// Each mail has a random code. The desk lists no tickets until a user has confirmed one, and a third ticket follows.
+/// Each mail has a random code, and the newest job comes first. The desk lists no tickets until Bob has confirmed his code.
 const CONFIRMED: &str = r#"
-sed -i 's/^import os/import os, secrets/; s/^def send.*/&\n    code = secrets.token_hex(8)\n    sqlite3.connect("\/data\/desk.db", isolation_level=None).execute("INSERT INTO codes VALUES (?, 0)", [code])/
-    s/"\\r\\nThanks/f"\\r\\nCode {code}/' mail.py
+sed -i 's/^import os/import os, secrets/; s/^def send.*/&\n    code = secrets.token_hex(8)\n    sqlite3.connect("\/data\/desk.db", isolation_level=None).execute("INSERT INTO codes VALUES (?, 0)", [code * ("bob" in to)])/
+    s/"\\r\\nThanks/f"To: {to}\\r\\n\\r\\nCode {code}/; s/address FROM outbox/& ORDER BY id DESC/' mail.py
 sed -i 's/^]/"CREATE TABLE codes (code, used)"]/; /^def route/r /dev/stdin' web.py <<'END'
     if path == "/confirm":
         return 200 if db.execute("UPDATE codes SET used = 1 WHERE code = ?", [body["code"]]).rowcount else 400, {}

@@ -1,8 +1,9 @@
 //! Performs the acts of a trial, and keeps what comes of each request.
 
 use super::future::{outlast, watch};
-use super::outcome::{Outcome, effects, send};
+use super::outcome::{Outcome, send};
 use super::player::Player;
+use super::queued::drain;
 use super::rig::{Checkpoint, Down, Rig, push};
 use super::script::{Script, adds_row};
 use super::tables::{self, Rows};
@@ -362,12 +363,7 @@ impl Pass {
                 // A migration may repair such rows.
                 self.has_written = false;
             }
-            Act::Drain => {
-                let pauses = script.exchanges.iter().map(|exchange| exchange.longest_pause);
-                sleep(pauses.sum()).await;
-                rig.application.until_quiet(LATE + rig.application.job_delay).await;
-                events.push(Event::Jobs(effects(rig, None).into()));
-            }
+            Act::Drain => events.push(Event::Jobs(drain(rig, script, self.sent).await.into())),
             Act::Enter(Phase::Reconnected) => self.reconnect(rig, script).await?,
             Act::Enter(phase) => phase.enter(rig).await?,
         }

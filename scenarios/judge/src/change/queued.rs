@@ -1,11 +1,33 @@
 //! Which requests leave their jobs in the queue for the new version. No worker runs meanwhile, so none of them may need a job's result.
 
+use super::outcome::{Outcome, effects};
+use super::rig::Rig;
 use super::script::{Script, TOKEN_MIN};
 use crate::observe::exchange::Exchange;
+use crate::observe::sender::LATE;
 use crate::observe::step::Kind;
 use crate::requests::{self, vary};
+use sim::time::sleep;
 use std::collections::BTreeSet;
 use std::ops::Range;
+
+/// Waits for the jobs that are queued after `sent` requests, and returns what they have done.
+pub(super) async fn drain(rig: &Rig, script: &Script, sent: usize) -> Outcome {
+    let application = &rig.application;
+    sleep(script.exchanges.iter().map(|exchange| exchange.longest_pause).sum()).await;
+    application.until_quiet(LATE + application.job_delay).await;
+    let outcome = effects(rig, None);
+    // Jobs end in any order, and the next client expects the latest mail to be its own, as in the recording.
+    if sent < script.cuts.full {
+        let recorded = Vec::from_iter(script.exchanges[..sent].iter().flat_map(|one| &one.label.mails));
+        application
+            .wire
+            .borrow_mut()
+            .mails
+            .sort_by_key(|mail| recorded.iter().rposition(|own| own.to == mail.to));
+    }
+    outcome
+}
 
 impl Exchange {
     fn mails_from_job(&self) -> bool {

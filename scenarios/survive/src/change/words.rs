@@ -27,7 +27,7 @@ pub(crate) fn headline(Finding { harm, subject, stage, differences, .. }: &Findi
         Harm::Swapped => format!("{subject} mixes up its entries {when}"),
         Harm::TestFails => format!("Your smoke test of {subject} fails {when}"),
         Harm::RuleFails => format!("{subject} breaks your rules file {when}"),
-        Harm::Lenient => format!("{subject} accepts what was invalid {when}"),
+        Harm::Lenient => format!("{subject} accepts what was refused {when}"),
         Harm::OtherEffects => format!("{subject} has other effects {when}"),
         Harm::Renumbered => format!("The rows of {subject} have other keys {when}"),
         Harm::Shrinks => format!("{subject} has less data {when}"),
