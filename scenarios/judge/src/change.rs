@@ -63,6 +63,7 @@ pub use model::{Change, Container, Group, Hook, REVISION, Requirement, SETTING, 
 pub use news::Probed;
 pub use objection::{Call, Condition, Objection, Route, Rule};
 pub use platform::{Disk, Platform, Status};
+pub use untouched::Confinement;
 
 use crate::command::{Command, Depth};
 use crate::lesson::Lesson;

@@ -19,6 +19,7 @@ pub(crate) use diff::hunks;
 use edits::Edits;
 pub(crate) use edits::name as name_of_file;
 use import::change::Comparison;
+use judge::change::Confinement;
 use judge::report::{Outcome, Request};
 use judge::{Failure, Reply, Report};
 use programs::stacks::coverage::{self, Coverage};
@@ -65,15 +66,6 @@ pub struct Reach {
     /// Set if each changed function runs for a recorded request, and for nothing else, such as a start or a timer.
     #[serde(skip)]
     pub(crate) confinement: Option<Confinement>,
-}
-
-/// The recorded requests that run changed code.
-#[derive(Clone, Debug, Default)]
-pub struct Confinement {
-    /// Their indices.
-    pub(crate) requests: BTreeSet<usize>,
-    /// The number of all requests.
-    pub(crate) of: usize,
 }
 
 /// A function of the new version.

@@ -4,8 +4,8 @@
 
 use super::script::Cuts;
 use super::trials::{Act, Trial, Trials};
-use super::untouched::Uses;
-use super::{Change, Finding, Harm, Kind, Question, Stage, Unit, Version, past};
+use super::untouched::{Confinement, Uses};
+use super::{Change, Finding, Harm, Kind, Question, Stage, Unit, Version};
 use crate::study::Experiment;
 use Version::{New, Old};
 use catalogue::{Isolation, Kind as QuestionKind, Selector};
@@ -64,9 +64,9 @@ pub struct Outline {
 }
 
 impl Outline {
-    /// Notes that only the `changed` ones of `all` requests, and their jobs, run changed code.
-    pub fn confine(&mut self, changed: &BTreeSet<usize>, all: usize) {
-        self.changed_requests = (all == self.cuts.end).then(|| changed.clone());
+    /// Notes that only these requests and their jobs run changed code.
+    pub fn confine(&mut self, Confinement { requests, of }: &Confinement) {
+        self.changed_requests = (*of == self.cuts.end).then(|| requests.clone());
     }
 }
 
@@ -207,7 +207,10 @@ impl Agenda {
         self.items.retain(|Item { question, probe }| match probe {
             _ if question.rolls_back || self.decisive.contains(&question.id) => true,
             Probe::Stage(trial) => uses.touch(&trial.acts, changed),
-            Probe::VariedData => uses.touch(&[trials.wear(), past::aged(trials).acts].concat(), changed),
+            // Timers get their turn on such data.
+            Probe::VariedData => {
+                uses.has_timers || uses.touch(&[trials.wear(), trials.worn().acts].concat(), changed)
+            }
             _ => true,
         });
         self.untouched = all - self.items.len();

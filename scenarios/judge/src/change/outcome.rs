@@ -14,6 +14,7 @@ use crate::{fields, requests};
 use decode::{HttpRequest, HttpResponse};
 use invariants::outcomes::versions::View;
 use invariants::outcomes::{Entry, Part};
+use serde::{Deserialize, Serialize};
 use sim::time::sleep;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -58,6 +59,21 @@ impl Outcome {
             && self.status != Some(404)
             && (self.class(), &self.location) != (recorded.status / 100, &redirect(recorded))
     }
+}
+
+/// What has come of a recorded request that someone else has sent just before its user.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(super) struct Attempt {
+    pub(super) request: usize,
+    /// The earlier request whose login it has; `None` without a login.
+    pub(super) login: Option<usize>,
+    pub(super) status: Option<u16>,
+    pub(super) location: Option<String>,
+    pub(super) written: BTreeSet<String>,
+    /// Whether its answer has a value that a user has sent before.
+    pub(super) shows_data: bool,
+    /// Whether the request has then worked for its own user. Only then a refusal is about the sender.
+    pub(super) is_possible: bool,
 }
 
 fn redirect(response: &HttpResponse) -> Option<String> {

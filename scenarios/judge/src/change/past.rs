@@ -151,7 +151,7 @@ async fn write_past(examiner: &mut Examiner, start: Origin<'_>, trials: &Trials<
 }
 
 /// The rollout of [`Trials::worn`], after which the timers of the new version run too.
-pub(super) fn aged(trials: &Trials<'_>) -> Trial {
+fn aged(trials: &Trials<'_>) -> Trial {
     let (mut trial, when) =
         (trials.worn(), format!("on rows that are up to {}", crate::past::words(AGES[0])));
     trial.acts[0] =

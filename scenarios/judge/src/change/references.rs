@@ -1,10 +1,9 @@
 //! What each version makes of a recording when it is alone, and all in which a pass differs from that.
 
 use super::oracle::{Flaw, Places, References};
-use super::outcome::{Outcome, answer_view, call_names, calls_view};
+use super::outcome::{Attempt, Outcome, answer_view, call_names, calls_view};
 use super::pass::{Event, Pass, Seen, Slot};
 use super::script::Script;
-use super::strangers::Attempt;
 use super::tables::Rows;
 use super::traffic::Words;
 use super::unsteady::Unsteady;

@@ -3,6 +3,7 @@
 use super::agenda::{Agenda, Item, Outline, Probe};
 use super::examiner::{Examiner, Origin};
 use super::news::{collect, in_branch, reply};
+use super::pass::Event;
 use super::references::Book;
 use super::rig::{Down, Rig};
 use super::stages::Stages;
@@ -142,12 +143,24 @@ fn outline(rig: &Rig, book: &Book, new_book: Option<&Book>) -> Outline {
             && book.script.exchanges.iter().all(|exchange| exchange.entries.is_empty()),
         is_alike: book.is_alike,
         has_tokens: book.is_alike && book.script.has_tokens(),
-        uses: book.is_alike.then(|| Uses::of(book)),
+        uses: book.is_alike.then(|| uses(book)),
         changed_requests: None,
         has_steps: book.script.exchanges.iter().any(|exchange| !exchange.path.is_empty()),
         ending: units().filter(|unit| rig.change.units[*unit].kind == Kind::Job).collect(),
         called: units().filter(is_called).collect(),
         migrating: rig.migrating.clone(),
+    }
+}
+
+fn uses(Book { script, old, .. }: &Book) -> Uses {
+    let futures = old
+        .seen
+        .iter()
+        .filter_map(|seen| if let Event::Future(all) = &seen.event { Some(all) } else { None });
+    Uses {
+        reads: [script.cuts.full, script.cuts.end].into_iter().flat_map(|cut| script.reads(cut)).collect(),
+        jobs: (0..script.cuts.end).filter(|index| script.exchanges[*index].has_job()).collect(),
+        has_timers: futures.flatten().any(|period| !period.work.is_empty()),
     }
 }
 

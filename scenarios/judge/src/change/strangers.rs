@@ -4,7 +4,7 @@
 use super::alone::finding;
 use super::news::in_branch;
 use super::oracle::References;
-use super::outcome::{Outcome, send};
+use super::outcome::{Attempt, Outcome, send};
 use super::pass::Pass;
 use super::references::main_slot;
 use super::rig::{Checkpoint, Rig};
@@ -14,28 +14,12 @@ use super::{Finding, Harm, News, Version, tell};
 use crate::observe::exchange::Exchange;
 use crate::requests;
 use decode::HttpRequest;
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The most other users that send a request, and the most earlier requests whose logins are considered for that.
 const USERS_MAX: usize = 2;
 const EARLIER_MAX: usize = 40;
-
-/// What has come of a recorded request that someone else has sent just before its user.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Attempt {
-    request: usize,
-    /// The earlier request whose login it has; `None` without a login.
-    login: Option<usize>,
-    status: Option<u16>,
-    location: Option<String>,
-    written: BTreeSet<String>,
-    /// Whether its answer has a value that a user has sent before.
-    shows_data: bool,
-    /// Whether the request has then worked for its own user. Only then a refusal is about the sender.
-    is_possible: bool,
-}
 
 impl Attempt {
     fn outcome(&self) -> Outcome {

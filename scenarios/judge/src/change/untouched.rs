@@ -1,40 +1,32 @@
 //! Whether a stage runs changed code. One that runs none does what the old version does alone, if both versions store the same.
 
 use super::Version;
-use super::pass::Event;
-use super::references::Book;
 use super::trials::Act;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
+
+/// The recorded requests that run changed code, if nothing else does.
+#[derive(Clone, Debug, Default)]
+pub struct Confinement {
+    /// Their indices.
+    pub requests: BTreeSet<usize>,
+    /// The number of all requests.
+    pub of: usize,
+}
 
 /// What stages do with a recording, beside sending it. Requests are known by their indices.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) struct Uses {
     /// The requests that may be repeated as reads.
-    reads: BTreeSet<usize>,
+    pub(super) reads: BTreeSet<usize>,
     /// Those that leave a job.
-    jobs: BTreeSet<usize>,
+    pub(super) jobs: BTreeSet<usize>,
     /// Whether a schedule works in the future, which no measurement of the changed code has seen.
-    has_timers: bool,
+    pub(super) has_timers: bool,
 }
 
 impl Uses {
-    pub(super) fn of(Book { script, old, .. }: &Book) -> Self {
-        let futures = old
-            .seen
-            .iter()
-            .filter_map(|seen| if let Event::Future(all) = &seen.event { Some(all) } else { None });
-        Self {
-            reads: [script.cuts.full, script.cuts.end]
-                .into_iter()
-                .flat_map(|cut| script.reads(cut))
-                .collect(),
-            jobs: (0..script.cuts.end).filter(|index| script.exchanges[*index].has_job()).collect(),
-            has_timers: futures.flatten().any(|period| !period.work.is_empty()),
-        }
-    }
-
     /// Whether the new version may run changed code in `acts`, if only the `changed` requests and their jobs run any.
     pub(super) fn touch(&self, acts: &[Act], changed: &BTreeSet<usize>) -> bool {
         let (mut sent, mut has_new) = (0, false);

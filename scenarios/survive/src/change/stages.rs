@@ -3,13 +3,12 @@
 use super::{LAW, Rehearsal, words};
 use crate::answer::{Answer, Broken, Outcome, WORKS};
 use crate::question::Question;
-use crate::reach::Confinement;
 use crate::seen::Watching;
 use crate::system::{Activity, System};
 use anyhow::Result;
 use invariants::outcomes::Severity;
 use judge::Reply;
-use judge::change::{self, Agenda, Change, Finding, News, Probed};
+use judge::change::{self, Agenda, Change, Confinement, Finding, News, Probed};
 use scenarios::fuzz::Shard;
 use serde::{Deserialize, Serialize};
 use sim::plan::Plan;
@@ -170,8 +169,8 @@ impl Staged {
     }
 
     /// Leaves out the stages in which the new version gets none of these requests.
-    pub fn confine(&mut self, Confinement { requests, of }: &Confinement) {
-        self.upgrade.outline.iter_mut().for_each(|outline| outline.confine(requests, *of));
+    pub fn confine(&mut self, confinement: &Confinement) {
+        self.upgrade.outline.iter_mut().for_each(|outline| outline.confine(confinement));
     }
 
     fn agenda(&self) -> Option<Agenda> {

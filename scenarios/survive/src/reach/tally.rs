@@ -1,9 +1,10 @@
 //! Gives each changed line to its statement, and each run of that to its request.
 
 use super::edits::{Edit, Edits};
-use super::{Confinement, Function, Obstacle, Offer, Reach, Unmeasured, Unreached};
+use super::{Function, Obstacle, Offer, Reach, Unmeasured, Unreached};
 use crate::roles;
 use judge::Report;
+use judge::change::Confinement;
 use judge::report::Outcome;
 use programs::stacks::coverage::{Coverage, Outline, Runtime, TOP_LEVEL};
 use sim::plan::Plan;

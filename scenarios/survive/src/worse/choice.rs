@@ -4,10 +4,11 @@ use super::Order;
 use super::operations::Operations;
 use super::settings::{Parts, changed_roles, has_same_image};
 use crate::question::{Kind, Question, Spare};
-use crate::reach::{Confinement, Reach};
+use crate::reach::Reach;
 use catalogue::{Compared, Family, Id, Mode, Selector};
 use import::change::Comparison;
 use judge::Study;
+use judge::change::Confinement;
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -7,10 +7,11 @@ use crate::program::Program;
 use crate::survive::reach::text;
 use anyhow::Result;
 use import::change::Comparison;
+use judge::change::Confinement;
 use serde_json::json;
 use sim::plan::Plan;
 use sim::text::harmless;
-use survive::reach::{Confinement, Extent, Reach};
+use survive::reach::{Extent, Reach};
 use survive::system::System;
 
 const MEASURING: &str = "measuring which changed lines the requests run …";

@@ -4,14 +4,13 @@ use super::super::{SurviveArgs, answers, say};
 use crate::program::Program;
 use anyhow::Result;
 use import::change::Comparison;
-use judge::change::{Change, avoid};
+use judge::change::{Change, Confinement, avoid};
 use scenarios::fuzz::Shard;
 use sim::plan::Plan;
 use sim::text::harmless;
 use std::time::Duration;
 use survive::change::{Staged, unsafe_stages};
 use survive::journal::Journal;
-use survive::reach::Confinement;
 use survive::start::Start;
 use survive::system::System;
 
