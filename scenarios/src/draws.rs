@@ -169,8 +169,8 @@ pub fn drawn(plan: &Plan, stack: &dyn Stack) -> Vec<Drawn> {
 pub(crate) struct Open {
     pub(crate) choices: Vec<Choice>,
     pub(crate) has_load: bool,
-    /// A setting that gets nearly all of its words, and one that gets its smallest number.
-    pub(crate) wide: Option<&'static str>,
+    /// The settings that get nearly all of their words, and one that gets its smallest number.
+    pub(crate) wide: Vec<String>,
     pub(crate) small: Option<&'static str>,
 }
 
@@ -191,7 +191,7 @@ impl Open {
                 set(plan, stack, name, plain);
             }
         }
-        Self { choices, has_load, wide: None, small: None }
+        Self { choices, has_load, wide: Vec::new(), small: None }
     }
 
     /// Draws into `plan` all but what `is_avoided`. `stream` returns the random stream of a setting, or of the load.
@@ -214,7 +214,11 @@ impl Open {
                 }
                 Choice::OneOf { values, .. } if is_free(None) => rng.pick(values).cloned(),
                 Choice::SomeOf { words, .. } => {
-                    let shares = if self.wide == Some(setting) { &[WIDE_SHARE][..] } else { &SHARES };
+                    let shares = if self.wide.iter().any(|wide| wide == setting) {
+                        &[WIDE_SHARE][..]
+                    } else {
+                        &SHARES
+                    };
                     subset(words, shares, &is_free, rng)
                 }
                 _ => None,

@@ -360,7 +360,7 @@ fn after(value: &DeValue<'_>, nodes: &[NodePlan]) -> Result<After, Wrong> {
     let is_sequence = matches!(event, Cause::Sequence(_));
     for part in event.parts() {
         match part {
-            Cause::Call(call) if !sim::fault::CALLS.iter().any(|(name, _)| *name == call.name) => {
+            Cause::Call(call) if sim::fault::Call::names().all(|name| name != call.name) => {
                 return Err(Wrong::expected("a kind of system call, such as `fsync`"));
             }
             Cause::Call(call)

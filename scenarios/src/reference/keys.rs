@@ -452,7 +452,7 @@ fn fault(stack: &dyn Stack) -> Vec<Key> {
 /// The keys that name an event.
 fn event() -> Vec<Key> {
     let cause = |name: &str, why: &str, example: &str| key(name, why, Shape::Text, example);
-    let calls = sim::fault::CALLS.iter().map(|(name, _)| *name).chain(["any"]).map(str::to_owned).collect();
+    let calls = sim::fault::Call::names().chain(["any"]).map(str::to_owned).collect();
     vec![
         cause("fault-start", "another fault begins", "fault-start = \"feed\""),
         cause("fault-end", "another fault ends", "fault-end = \"feed\""),

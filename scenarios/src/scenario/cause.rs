@@ -6,7 +6,7 @@ use crate::kinds::{self, Text};
 use crate::section::{Section, unknown};
 use crate::target::{ANY, Target};
 use crate::value::{self, Between};
-use sim::fault::{CALLS, CALLS_OF_CONNECTIONS, Call, Cause, Load, Sequence, Trigger};
+use sim::fault::{CALLS_OF_CONNECTIONS, Call, Cause, Load, Sequence, Trigger};
 use sim::history::Fact;
 use sim::stack::Stack;
 use toml::Spanned;
@@ -145,8 +145,8 @@ fn check(table: &Section<'_>, name: &Spanned<String>, event: &Cause, stack: &dyn
         Cause::Fact(word) if Fact::fields_of(word).is_none() => {
             table.log.push(unknown(span, "fact", word, "a history", Fact::WORDS.iter().copied()));
         }
-        Cause::Call(call) if call.name != ANY && !CALLS.iter().any(|(known, _)| *known == call.name) => {
-            let calls = CALLS.iter().map(|(known, _)| *known).chain([ANY]);
+        Cause::Call(call) if call.name != ANY && Call::names().all(|known| known != call.name) => {
+            let calls = Call::names().chain([ANY]);
             table.log.push(unknown(span, "call", &call.name, "hogwash", calls));
         }
         Cause::Call(call) if call.file.is_some() && CALLS_OF_CONNECTIONS.contains(&call.name.as_str()) => {

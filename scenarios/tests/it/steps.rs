@@ -82,6 +82,21 @@ fn a_fault_begins_before_or_after_a_system_call() {
 }
 
 #[test]
+fn frequent_calls_stop_counting_as_rare() {
+    needs_programs!();
+    let rotates = "import os, time
+if not os.path.exists('1.log'):
+  for n in range(1, 101): os.close(os.open(f'{n}.log', os.O_CREAT))
+  print('full'); os.unlink('2.log')
+print('has', len([name for name in os.listdir('.') if name.endswith('.log')])); time.sleep(9)";
+    let said = |nth: u32| {
+        let after = format!(r#"call = "rare", returned = true, nth = {nth}"#);
+        run(&read("2s", &[("db", rotates)], &fault(&after, "crash")).unwrap()).1
+    };
+    assert_eq!([3, 7, 8].map(said), ["! has 4", "! has 64", "full ! has 99"]);
+}
+
+#[test]
 fn a_fault_begins_while_a_server_answers() {
     needs_programs!();
     let server = "import socket

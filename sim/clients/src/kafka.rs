@@ -45,6 +45,8 @@ struct Known {
     position: u64,
     fetched: VecDeque<(u64, String)>,
     is_delivered: bool,
+    /// By broker, the next offset of the reader that follows it.
+    followed: BTreeMap<i32, u64>,
 }
 
 thread_local! {
@@ -246,14 +248,15 @@ impl Connection {
         Ok(answer.map_err(trouble)?.map(|position| Place { position, replica: leader.node }))
     }
 
-    /// Reads from `offset` on at `broker`, and records that.
+    /// Reads from `offset` on at `broker`, which waits up to `wait_ms` for a message, and records that.
     async fn read(
         &mut self,
         broker: &Endpoint,
         partition: i32,
         offset: u64,
+        wait_ms: i32,
     ) -> requests::Answer<Vec<(u64, String)>> {
-        let answer = self.link(broker).await?.fetch(partition, offset, FETCH_BYTES).await?;
+        let answer = self.link(broker).await?.fetch(partition, offset, FETCH_BYTES, wait_ms).await?;
         if let Some(records) = answer.as_ref().ok().filter(|records| !records.is_empty()) {
             let entries = self.entries(records);
             sim::node::record(Fact::Fetch { queue: queue(partition), replica: broker.node.clone(), entries });
@@ -270,7 +273,7 @@ impl Connection {
 
     async fn refill(&mut self, partition: i32) -> Result<(), Trouble> {
         let (leader, position) = (self.leader(partition).await?, known(partition, |it| it.position));
-        match self.read(&leader, partition, position).await? {
+        match self.read(&leader, partition, position, 0).await? {
             Ok(records) => known(partition, |it| it.fetched = records.into()),
             // As with `auto.offset.reset=earliest`.
             Err(OFFSET_OUT_OF_RANGE) => {

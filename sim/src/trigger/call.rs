@@ -1,6 +1,8 @@
 //! System calls as triggers, for faults inside a step of a program that has no marks.
 
+use crate::file_pattern::FilePattern;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// The kinds of system calls that can trigger a fault, and what each stands for. A service in Rust has the first
 /// [`CALLS_OF_FILES`], through [`fs`](crate::fs).
@@ -23,11 +25,15 @@ pub const CALLS_OF_FILES: usize = 5;
 /// Those of [`CALLS`] that are about a connection, and have no file.
 pub const CALLS_OF_CONNECTIONS: [&str; 4] = ["connect", "accept", "send", "answer"];
 
+/// In place of one of [`CALLS`]: a call on a file that is the 1st, 2nd, 4th, 8th … of its name on that kind of file. So a step that
+/// a program takes twice counts about as often as one that it takes all the time.
+pub const RARE_CALL: &str = "rare";
+
 /// [`Cause::Call`](super::Cause::Call).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub struct Call {
-    /// One of [`CALLS`].
+    /// One of [`CALLS`], or [`RARE_CALL`].
     pub name: String,
     /// The role of the node; without it, any node but the clients'.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -40,9 +46,35 @@ pub struct Call {
     pub returned: bool,
 }
 
+impl Call {
+    /// The names that a call may have.
+    pub fn names() -> impl Iterator<Item = &'static str> {
+        CALLS.iter().map(|(name, _)| *name).chain([RARE_CALL])
+    }
+}
+
+/// Tells the calls that [`RARE_CALL`] stands for.
+#[derive(Default)]
+pub(crate) struct Rarity {
+    /// By role, call, kind of file, and whether the call has returned.
+    counts: BTreeMap<(String, String, String, bool), u64>,
+}
+
+impl Rarity {
+    /// Counts a call by a node of `role`. Returns whether it is rare.
+    pub(crate) fn count(&mut self, role: &str, name: &str, file: Option<&str>, returned: bool) -> bool {
+        let Some(file) = file.filter(|file| FilePattern::is_state(file)) else { return false };
+        let kind = (role.to_owned(), name.to_owned(), FilePattern::kind_of(file), returned);
+        let count = self.counts.entry(kind).or_default();
+        *count += 1;
+        count.is_power_of_two()
+    }
+}
+
 /// What a node does in the call `name` on `file`, as the end of a sentence that begins with the node.
 pub(crate) fn describe(name: &str, file: Option<&str>, returned: bool) -> String {
-    let does = CALLS.iter().find(|(known, _)| *known == name).map_or(name, |(_, does)| does);
+    let mut all = CALLS.iter().chain(&[(RARE_CALL, "makes a call that is rare for its kind of file")]);
+    let does = all.find(|(known, _)| *known == name).map_or(name, |(_, does)| does);
     let file = file.map(|file| format!(" ({file})")).unwrap_or_default();
     format!(
         "{does}{file}, {}",

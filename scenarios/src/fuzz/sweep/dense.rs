@@ -43,6 +43,8 @@ const SET_UP_NS: u64 = SECOND / 2;
 const FAILOVER_NS: u64 = 5 * SECOND;
 /// The setting with the operations of built-in clients, each of which reaches a mark of its name.
 const OPERATIONS: &str = "workload.operations";
+/// The end of the setting with a role's small limits.
+const LIMITS: &str = ".limits";
 
 /// Draws the dense runs of a sweep.
 pub(super) struct Dense<'a> {
@@ -181,15 +183,20 @@ impl<'a> Dense<'a> {
         let (mut plan, mut open) = (system.plan.clone(), self.open.clone());
         (open.wide, open.small) = match style {
             // Kills at calls can only hit the code that runs, and with little data each of its steps is hit more often.
-            Style::Calls => (Some(OPERATIONS), Some("workload.keys")),
+            Style::Calls => (vec![OPERATIONS.to_owned()], Some("workload.keys")),
             // The one write that a walk has left without a quorum must not be overwritten.
-            Style::Walk => (None, Some("workload.writes-per-key")),
-            _ => (None, None),
+            Style::Walk => (Vec::new(), Some("workload.writes-per-key")),
+            _ => (Vec::new(), None),
         };
         let has_boot = plan.boot().is_some();
         let is_late = |name: &str| !has_boot || name == "load" || boot::is_late(&system.plan, name);
         let servers = servers(self.made);
         open.choices.retain(|choice| servers.is_some() || is_late(draws::name(choice)));
+        // Some code needs several small limits together, as a snapshot that is sent to a member does.
+        if servers.is_some_and(|set| set % 2 == 0) {
+            let limits = open.choices.iter().map(draws::name).filter(|name| name.ends_with(LIMITS));
+            open.wide.extend(limits.map(str::to_owned));
+        }
         // The first power loss tests the user's own setup, which an option such as `flush` would cure.
         open.choices.retain(|choice| number != BLACKOUTS[0] || draws::name(choice) != "workload.options");
         let stream = |name: &str| {

@@ -6,13 +6,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// More names in one folder and with one extension are made up by the program.
 const NAMES_MAX: usize = 12;
-/// The least length of the random part of a temporary name.
-const RANDOM_LETTERS: usize = 6;
 
 /// The pattern of each file's kind, by path.
 pub(super) fn kinds(moments: &[Moment]) -> BTreeMap<&str, String> {
     let paths: BTreeSet<&str> = moments.iter().filter_map(path).collect();
-    let mut kinds: BTreeMap<&str, String> = paths.into_iter().map(|path| (path, pattern(path))).collect();
+    let mut kinds: BTreeMap<&str, String> =
+        paths.into_iter().map(|path| (path, FilePattern::kind_of(path))).collect();
     let all: BTreeSet<String> = kinds.values().cloned().collect();
     for pattern in kinds.values_mut() {
         if let Some(usual) = all.get(&without_hex_folders(pattern)) {
@@ -50,47 +49,6 @@ pub(super) fn path(moment: &Moment) -> Option<&str> {
     }
 }
 
-/// Whether a file may be part of a program's state, unlike devices, unnamed temporary files and Python's caches.
-pub(super) fn is_state(path: &str) -> bool {
-    let is_special = ["/dev/", "/proc/"].iter().any(|folder| path.starts_with(folder));
-    !is_special && path != "/tmp" && !path.contains("/__pycache__/")
-}
-
-/// `path` with `*` for each word that looks counted or random.
-fn pattern(path: &str) -> String {
-    // As `mkstemp` and its like name files.
-    if let Some((folder, name)) = path.rsplit_once('/')
-        && let Some((start @ ("" | "."), random)) = name.split_once("tmp")
-        && random.len() >= RANDOM_LETTERS
-        && random.chars().all(|letter| letter.is_alphanumeric() || letter == '_')
-    {
-        return format!("{}/{start}tmp*", pattern(folder));
-    }
-    let is_part = |letter: char| letter.is_alphanumeric();
-    let mut pattern = String::new();
-    let mut rest = path;
-    while !rest.is_empty() {
-        let (word, after) = rest.split_at(rest.find(|letter| !is_part(letter)).unwrap_or(rest.len()));
-        let (signs, after) = after.split_at(after.find(is_part).unwrap_or(after.len()));
-        let is_made_up = word.contains(|letter: char| letter.is_ascii_digit())
-            || word.len() >= 4 && word.bytes().all(|byte| byte.is_ascii_hexdigit());
-        if is_made_up {
-            // The parts of a date or a UUID are one word.
-            let joined = pattern.trim_end_matches(['-', '_']).len();
-            if pattern[..joined].ends_with('*') {
-                pattern.truncate(joined);
-            } else {
-                pattern.push('*');
-            }
-        } else {
-            pattern.push_str(word);
-        }
-        pattern.push_str(&FilePattern::escape(signs));
-        rest = after;
-    }
-    pattern
-}
-
 /// `pattern` with `*` for each folder that may be the start of a hash, which by chance has no digit.
 fn without_hex_folders(pattern: &str) -> String {
     let is_hex = |part: &str| part.len() == 3 && part.bytes().take(2).all(|byte| byte.is_ascii_hexdigit());
@@ -109,24 +67,6 @@ fn any_name(pattern: &str) -> String {
 mod tests {
     use super::*;
     use sim::history::NodeIndex;
-
-    #[test]
-    fn counted_and_random_names_are_one_kind() {
-        for (path, kind) in [
-            ("/data/000012.log", "/data/*.log"),
-            ("/data/MANIFEST-000004", "/data/MANIFEST-*"),
-            ("/data/tasks/data.mdb", "/data/tasks/data.mdb"),
-            ("/i/0b5e1c1a-beef-4c6b-9f3e-1d2c3b4a5f60/lock", "/i/*/lock"),
-            ("/db/.tmpAbCdEf", "/db/.tmp*"),
-            ("/tmp/tmp_z_k4xy", "/tmp/tmp*"),
-            ("/db/index.tmp", "/db/index.tmp"),
-            ("/a [b]/c*-1", "/a [[]b[]]/c[*]-*"),
-            ("/é/7", "/é/*"),
-        ] {
-            assert_eq!(pattern(path), kind);
-            assert!(FilePattern::new(kind).unwrap().matches(path), "{kind}");
-        }
-    }
 
     #[test]
     fn one_name_in_several_folders_is_one_pattern() {

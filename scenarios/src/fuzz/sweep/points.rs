@@ -233,7 +233,8 @@ fn groups<'a>(
             _ => continue,
         };
         let path = files::path(moment);
-        let Some(role) = system.role_of(moment.node).filter(|_| path.is_none_or(files::is_state)) else {
+        let Some(role) = system.role_of(moment.node).filter(|_| path.is_none_or(FilePattern::is_state))
+        else {
             continue;
         };
         let file = path.and_then(|path| kinds.get(path)).map(String::as_str);

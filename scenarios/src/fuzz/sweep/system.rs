@@ -144,7 +144,7 @@ impl Role {
             let own = moments
                 .iter()
                 .filter(|moment| node_of(plan, moment.node).is_some_and(|node| node.role == name));
-            for path in own.filter_map(files::path).filter(|path| files::is_state(path)) {
+            for path in own.filter_map(files::path).filter(|path| sim::fault::FilePattern::is_state(path)) {
                 *calls.entry(kinds[path].clone()).or_default() += 1;
             }
         }

@@ -6,6 +6,7 @@ use crate::leader::Replica as _;
 use crate::mix::{self, one_of, operations};
 use crate::{Trouble, value};
 use sim::rng::Stream;
+use sim::time::Instant;
 use std::cell::Cell;
 use std::time::Duration;
 
@@ -14,6 +15,7 @@ operations! {
         "acks-0" 15 => produce_unanswered,
         "acks-1" 25 => produce_to_leader,
         "reread" 15 => reread,
+        "follow" 15 => follow,
     }
     operators {
         "delete-records" 2 => delete_records,
@@ -21,6 +23,8 @@ operations! {
         "replace-replica" 2 => replace_replica,
     }
 }
+
+const FOLLOW_WAIT_MS: i32 = 500;
 
 thread_local! {
     /// Whether a replica is taken away. Each world has its own thread.
@@ -54,7 +58,21 @@ impl Connection {
         let broker = self.broker(one_of(rng, &replicas)).await?;
         let (first, top) = known(partition, |it| (it.deleted_before, it.top));
         let offsets = [top, top.saturating_sub(10).max(first), rng.below(first..top.max(first) + 1)];
-        self.read(&broker, partition, one_of(rng, &offsets)).await.map(drop)
+        self.read(&broker, partition, one_of(rng, &offsets), 0).await.map(drop)
+    }
+
+    /// Waits at the end of one replica, as a consumer in its rack does. So it gets a message at the moment when that replica shows it.
+    async fn follow(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
+        let (partition, replicas) = self.any_partition(rng).await?;
+        let (id, begun) = (one_of(rng, &replicas), Instant::now());
+        let broker = self.broker(id).await?;
+        while begun.elapsed() < mix::WAITS_AT_MOST / 2 {
+            let offset = known(partition, |it| it.deleted_before.max(*it.followed.entry(id).or_default()));
+            let records = self.read(&broker, partition, offset, FOLLOW_WAIT_MS).await?.map_err(trouble)?;
+            let next = records.last().map_or(offset, |(last, _)| last + 1);
+            known(partition, |it| it.followed.insert(id, next));
+        }
+        Ok(())
     }
 
     /// Deletes a part of what the reader has handled.

@@ -217,9 +217,11 @@ impl Link {
         partition: i32,
         offset: u64,
         bytes: i32,
+        wait_ms: i32,
     ) -> Answer<Vec<(u64, String)>> {
-        // A consumer that doesn't wait, and has no session.
-        let head = Writer::default().i32(-1).i32(0).i32(0).i32(bytes).i8(0).i32(0).i32(-1);
+        // A consumer without a session, which waits for a single byte.
+        let head =
+            Writer::default().i32(-1).i32(wait_ms).i32(wait_ms.signum()).i32(bytes).i8(0).i32(0).i32(-1);
         let body = about(head, partition)
             .i32(-1)
             .i64(offset.cast_signed())

@@ -157,7 +157,7 @@ impl Connection {
                 let more = self
                     .link(&broker)
                     .await?
-                    .fetch(*partition, next, FINAL_FETCH_BYTES)
+                    .fetch(*partition, next, FINAL_FETCH_BYTES, 0)
                     .await?
                     .map_err(trouble)?;
                 let lags = || {

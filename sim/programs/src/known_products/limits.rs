@@ -13,6 +13,8 @@ pub(super) enum Effect {
     Variable(String),
     /// As a system property of the JVM with this name.
     Property(String),
+    /// As a parameter of the Erlang application with this name.
+    Parameter(&'static str),
     /// As a line of the file with this path.
     Line(&'static str, String),
     /// The server's version has no such limit.
@@ -54,15 +56,18 @@ impl Instance {
                 let names = if open.is_empty() { "none".to_owned() } else { open.join(", ") };
                 format!("`{limit}` in its `{LIMITS}` isn't `NAME=value` with a limit that its configuration leaves open: {names}")
             })?;
+            let mut add_option = |variable: &str, option: String| {
+                let own = self.config.variable(variable).unwrap_or_default();
+                let options = launch.environment.entry(variable.to_owned()).or_insert_with(|| own.to_owned());
+                *options = format!("{options} {option}").trim_start().to_owned();
+            };
             match (clustering.limit)(&self.config, name, value, version.and_then(numbers)) {
                 Effect::Variable(variable) => _ = launch.environment.insert(variable, value.to_owned()),
                 Effect::Property(property) => {
-                    let own = self.config.variable("JAVA_TOOL_OPTIONS").unwrap_or_default();
-                    let options = launch
-                        .environment
-                        .entry("JAVA_TOOL_OPTIONS".to_owned())
-                        .or_insert_with(|| own.to_owned());
-                    *options = format!("{options} -D{property}={value}").trim_start().to_owned();
+                    add_option("JAVA_TOOL_OPTIONS", format!("-D{property}={value}"))
+                }
+                Effect::Parameter(application) => {
+                    add_option("ERL_FLAGS", format!("-{application} {name} {value}"))
                 }
                 Effect::Line(path, line) => {
                     launch.texts.entry(path.to_owned()).or_default().extend([&line, "\n"])

@@ -32,9 +32,11 @@ pub(super) const PRODUCT: Product = Product {
 const CLUSTERING: Clustering = Clustering {
     launch,
     client,
-    limits: &["raft.wal_max_size_bytes=32768", "raft.segment_max_entries=16"],
-    limit: |_, name, value, _| {
-        Effect::Line("/etc/rabbitmq/conf.d/91-limits.conf", format!("{name} = {value}"))
+    limits: &["raft.wal_max_size_bytes=32768", "raft.segment_max_entries=16", "quorum_snapshot_interval=32"],
+    limit: |_, name, value, _| match name.starts_with("raft.") {
+        true => Effect::Line("/etc/rabbitmq/conf.d/91-limits.conf", format!("{name} = {value}")),
+        // `rabbitmq.conf` has no key for it.
+        false => Effect::Parameter("rabbit"),
     },
     ..Clustering::PLAIN
 };

@@ -6,7 +6,7 @@ use crate::history::{Event, Fact, NodeIndex, WORLD};
 use crate::simulated::event_queue::QueuedEvent;
 use crate::simulated::kernel::{self, Kernel, Node};
 use crate::simulated::reached;
-use crate::trigger::call::{self, Call};
+use crate::trigger::call::{self, Call, RARE_CALL, Rarity};
 use crate::trigger::member::Member;
 use crate::trigger::{Cause, Load, Trigger};
 use std::cell::Cell;
@@ -24,6 +24,8 @@ const LOAD_PERIOD_NS: u64 = 100_000_000;
 #[derive(Default)]
 pub(crate) struct Armed {
     waiting: Vec<Waiting>,
+    /// Counts calls while a fault waits for a rare one.
+    rarity: Rarity,
     /// Names of the plan's faults, by index.
     names: Vec<String>,
     /// Whether all faults are over.
@@ -92,18 +94,23 @@ pub(crate) fn hear_call(called: &str, file: Option<&str>, returned: bool) -> boo
     kernel::with(|kernel| {
         let now_ns = kernel.event_queue.now_ns();
         let Some(Node { plan, .. }) = kernel.nodes.get(node.0 as usize) else { return false };
+        let Armed { waiting, rarity, .. } = &mut kernel.armed;
+        let waits_for = |is_it: fn(&Call) -> bool| {
+            let mut parts = waiting.iter().flat_map(|waiting| waiting.event.parts());
+            parts.any(|part| matches!(part, Cause::Call(call) if is_it(call)))
+        };
+        let is_rare =
+            waits_for(|call| call.name == RARE_CALL) && rarity.count(&plan.role, called, file, returned);
+        let shown = file.filter(|_| is_rare || waits_for(|call| call.file.is_some()));
         let is_cause = |cause: &Cause| {
             let Cause::Call(call) = cause else { return false };
+            let is_named = call.name == called || is_rare && call.name == RARE_CALL;
             let is_here = call.role.as_ref().map_or(!plan.is_client(), |role| *role == plan.role);
             let is_its_file = |pattern: &String| {
                 FilePattern::new(pattern).zip(file).is_some_and(|(pattern, file)| pattern.matches(file))
             };
-            is_here && call.name == called && call.returned == returned && call.file.iter().all(is_its_file)
+            is_here && is_named && call.returned == returned && call.file.iter().all(is_its_file)
         };
-        let is_named = |waiting: &Waiting| {
-            waiting.event.parts().any(|part| matches!(part, Cause::Call(Call { file: Some(_), .. })))
-        };
-        let shown = file.filter(|_| kernel.armed.waiting.iter().any(is_named));
         let cause = || format!("{} {}", plan.name, call::describe(called, shown, returned));
         reached::called(now_ns, node, called, file, returned);
         let due = set_off_by(&mut kernel.armed.waiting, now_ns, node, is_cause, cause);

@@ -3,7 +3,7 @@
 use super::faults::{Faults, Kind};
 use crate::fuzz::sweep::mixes::draw;
 use crate::fuzz::sweep::strike::{MILLISECOND, SECOND};
-use sim::fault::{After, Call, Cause, Sequence, Trigger, WHERE_IT_HAPPENED};
+use sim::fault::{After, Call, Cause, RARE_CALL, Sequence, Trigger, WHERE_IT_HAPPENED};
 
 /// The calls at which a node is killed while it recovers.
 const RECOVERY_CALLS: [&str; 7] = ["create", "rename", "unlink", "truncate", "write", "fsync", "connect"];
@@ -24,6 +24,8 @@ const CALLS: [(&str, u64); 10] = [
 /// The least time from one kill at a call to the next, and the part of it that is left for the restart.
 const SLOT_NS: u64 = 2 * SECOND;
 const RESTART_NS: u64 = SECOND / 2;
+/// The faults of a run wait for about this many rare calls in all. A cluster makes them in some restarts and a minute of work.
+const RARE_CALLS: u64 = 200;
 /// About how many faults of a run wait for operations.
 const AT_OPERATIONS: usize = 6;
 
@@ -65,9 +67,35 @@ impl Faults<'_> {
         self.kill_after(kind, Cause::Sequence(Box::new(sequence)), delay_ns, span_ns);
     }
 
-    /// One kill at a call after the other. If it `has_stops`, some come between, since they leave other files behind.
+    /// Adds `count` faults at rare calls, such as those of a snapshot, of a log's truncation or of its last file's deletion. They are
+    /// `kills`, or else the disk is full from that call on, and the node is then restarted, as a program may need that.
+    pub(super) fn add_at_rare_calls(&mut self, kills: &[Kind], count: u64) {
+        let fills = self.rng.chance(0.25) && !self.avoids(Kind::FullDisk);
+        let ((role, _), mut nth) = (self.victim(0), 0);
+        for _ in (0..count).filter(|_| !kills.is_empty()) {
+            nth += self.rng.below(1..2 * RARE_CALLS / count);
+            let event = Cause::from(Trigger { event: self.call(RARE_CALL, &role), nth, every: false });
+            let (mut kill, mut delay_ns) = (draw(kills, &mut self.rng), 0);
+            if fills {
+                let length_ns = self.about(&[2, 20, 100]);
+                let inject = self.inject(Kind::FullDisk, &[WHERE_IT_HAPPENED.to_owned()]);
+                let after = After { event: event.clone(), delay_ns, length_ns };
+                let [from_ns, until_ns] = self.span_ns;
+                self.strike = self.strike.clone().within([from_ns, until_ns], after, inject);
+                (kill, delay_ns) = (Kind::Crash, length_ns + self.about(&[10, 50]));
+            }
+            self.kill_after(kill, event, delay_ns, self.span_ns);
+        }
+    }
+
+    /// One kill at a call after the other. If it `has_stops`, some come between, since they leave other files behind. In half of the
+    /// runs, every second kill waits for a rare call.
     pub(super) fn add_calls(&mut self, kills: &[Kind], has_stops: bool) {
-        let slot_ns = SLOT_NS.max(self.failover_ns / 2).next_multiple_of(MILLISECOND);
+        let mut slot_ns = SLOT_NS.max(self.failover_ns / 2).next_multiple_of(MILLISECOND);
+        if self.rng.chance(0.5) {
+            slot_ns *= 2;
+            self.add_at_rare_calls(kills, ((self.span_ns[1] - self.span_ns[0]) / slot_ns).clamp(4, 16));
+        }
         let [mut at_ns, end_ns] = self.span_ns;
         while at_ns < end_ns {
             let ((role, victim), kill) = (self.victim(at_ns), draw(kills, &mut self.rng));

@@ -16,6 +16,9 @@ use sim::rng::Stream;
 const LED_NS: u64 = 3 * SECOND;
 /// Bursts go on without restarts after this many. One restart of a JVM costs as much CPU time as ten other faults.
 const RESTARTS_MOST: u64 = 10;
+/// The share of walks and bursts that are rough, and the kills at rare calls that these get. A rough walk also disturbs catching up.
+const ROUGH_SHARE: f64 = 0.4;
+const RARE_KILLS: u64 = 4;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -25,6 +28,7 @@ pub(super) enum Kind {
     Pause,
     StuckDisk,
     SlowDisk,
+    FullDisk,
     Isolate,
     CutOneLink,
     Clog,
@@ -49,6 +53,7 @@ impl Kind {
             K::Pause => "pause",
             K::StuckDisk => "stuck-disk",
             K::SlowDisk => "slow-disk",
+            K::FullDisk => "full-disk",
             K::Isolate | K::CutOneLink => "cut",
             K::Clog => "clog",
             K::Delay => "delay",
@@ -80,10 +85,17 @@ impl Faults<'_> {
         let kinds = self.kinds(style);
         self.favourite = Some(self.victim(0)).filter(|_| self.rng.chance(0.4));
         let kills = Vec::from_iter(kinds.iter().copied().filter(|kind| KILLS.contains(kind)));
+        let is_rough = self.rng.chance(ROUGH_SHARE);
         match style {
-            Style::Walk if !kinds.is_empty() => return self.add_walk(members, &kinds),
+            Style::Walk if !kinds.is_empty() => {
+                self.add_walk(members, &kinds, is_rough);
+                return self.add_at_rare_calls(if is_rough { &kills } else { &[] }, RARE_KILLS);
+            }
             Style::Calls if !kills.is_empty() => self.add_calls(&kills, kinds.contains(&K::Stop)),
-            _ => self.add_bursts(&kinds),
+            _ => {
+                self.add_at_rare_calls(if is_rough { &kills } else { &[] }, RARE_KILLS);
+                self.add_bursts(&kinds);
+            }
         }
         self.add_at_operations(operations, &kinds);
     }
@@ -96,9 +108,7 @@ impl Faults<'_> {
         others.retain(|kind| style != Style::Walk || ABSENCES.contains(kind));
         let (mut kills, mut stops) = (KILLS.to_vec(), vec![K::Stop]);
         for kinds in [&mut others, &mut kills, &mut stops] {
-            kinds.retain(|kind| {
-                !self.dense.avoider.avoids(&Ingredient::Fault(kind.word().to_owned()), self.dense.made)
-            });
+            kinds.retain(|kind| !self.avoids(*kind));
             self.rng.shuffle(kinds);
         }
         let restarts = style == Style::Calls || self.rng.chance(0.75);
@@ -122,6 +132,11 @@ impl Faults<'_> {
     /// The same of a beat.
     pub(super) fn about(&mut self, percents: &[u64]) -> u64 {
         self.jittered(self.beat_ns, percents)
+    }
+
+    /// Whether this `kind` is left out because of a failure.
+    pub(super) fn avoids(&self, kind: Kind) -> bool {
+        self.dense.avoider.avoids(&Ingredient::Fault(kind.word().to_owned()), self.dense.made)
     }
 
     /// Whether a failure has shown that this `kind` must not hit all nodes at once.
@@ -219,6 +234,7 @@ impl Faults<'_> {
             K::Stop => stop(nodes),
             K::Pause => Inject::Pause(on(nodes)),
             K::StuckDisk => Inject::StuckDisk(on(nodes)),
+            K::FullDisk => Inject::FullDisk(on(nodes)),
             K::SlowDisk => {
                 Inject::SlowDisk(SlowDisk { nodes: from, factor: draw(&[10.0, 100.0], &mut self.rng) })
             }

@@ -40,14 +40,21 @@ fn walk(members: usize, most: usize, steps: usize, rng: &mut Stream) -> (Vec<Abs
 
 impl Faults<'_> {
     /// Walks with `members`, which stay away by one of `kinds`. Each quorum gets the time of a failover.
-    pub(super) fn add_walk(&mut self, members: &[String], kinds: &[Kind]) {
+    ///
+    /// Catching up takes milliseconds, so nothing would ever meet it. In a walk that `is_rough`, a returning member is often slow,
+    /// and the next step may follow at once.
+    pub(super) fn add_walk(&mut self, members: &[String], kinds: &[Kind], is_rough: bool) {
         let spares_one = kinds.iter().any(|kind| self.avoids_shared(*kind));
         let most = members.len() - usize::from(spares_one);
         let (absences, quorums) = walk(members.len(), most, STEPS as usize, &mut self.rng);
         let mut times_ns = vec![self.span_ns[0] + self.beat_ns / 2];
         for has_quorum in quorums {
             // A leader may not even notice that it has lost its quorum.
-            let percents = if has_quorum { &[50, 100, 100, 130][..] } else { &[5, 30, 100, 130][..] };
+            let percents = match has_quorum {
+                true if is_rough => &[5, 20, 50, 100, 130][..],
+                true => &[50, 100, 100, 130],
+                false => &[5, 30, 100, 130],
+            };
             let length_ns = self.jittered(self.failover_ns, percents);
             times_ns.push(times_ns[times_ns.len() - 1] + length_ns);
         }
@@ -57,6 +64,12 @@ impl Faults<'_> {
             let kind = draw(kinds, &mut self.rng);
             let inject = self.inject(kind, &members[member..=member]);
             self.strike = self.strike.clone().at(from_ns, until_ns - from_ns, inject);
+            let limp = draw(&[Kind::SlowDisk, Kind::SlowDisk, Kind::Delay], &mut self.rng);
+            if is_rough && self.rng.chance(0.6) && !self.avoids(limp) {
+                let length_ns = self.jittered(self.failover_ns, &[30, 100]);
+                let inject = self.inject(limp, &members[member..=member]);
+                self.strike = self.strike.clone().at(until_ns, length_ns, inject);
+            }
         }
         // What the last steps have caused shows only if the cluster goes on.
         self.strike = self.strike.clone().followed_by(self.failover_ns);
