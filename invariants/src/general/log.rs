@@ -86,6 +86,7 @@ struct Message {
     seen: Option<Sighting>,
     last_read: Option<Sighting>,
     consumed: Option<Event>,
+    is_handled: bool,
     aborted: Option<Event>,
     /// From when on the log may lack it.
     removable_ns: Option<u64>,
@@ -175,7 +176,11 @@ impl Logs {
                 log.read(&read, true);
                 log.contents.insert(replica.clone(), read);
             }
-            Fact::Consume { id, .. } => self.change(*id, |it| it.consumed = Some(event.clone())),
+            Fact::Consume { id, handled, .. } => {
+                self.change(*id, |it| {
+                    (it.consumed, it.is_handled) = (Some(event.clone()), it.is_handled || *handled)
+                });
+            }
             Fact::Caveat { queue, risk, text } => drop(self.log(queue).caveats.insert(*risk, text.clone())),
             Fact::FaultStart { .. } => drop(self.risks.insert(Risk::AnyFault)),
             Fact::DiskLoss { unsynced_bytes, synced } => {
@@ -405,9 +410,13 @@ impl Log {
     fn differences(&self) -> Option<Case> {
         let mut replicas = self.contents.values().filter(|read| !read.is_copy);
         let first = replicas.next()?;
-        let other = replicas.find(|other| other.entries != first.entries)?;
-        let [own, theirs] = [first, other].map(|read| BTreeSet::from_iter(&read.entries));
-        let entry = **own.symmetric_difference(&theirs).next()?;
+        let drops_handled = self.caveats.contains_key(&Risk::Handled);
+        let is_kept =
+            |entry: &Entry| !(drops_handled && self.messages.get(&entry.id).is_some_and(|it| it.is_handled));
+        let kept = |read: &Read| BTreeSet::from_iter(read.entries.iter().copied().filter(is_kept));
+        let own = kept(first);
+        let (other, entry) =
+            replicas.find_map(|other| Some((other, *own.symmetric_difference(&kept(other)).next()?)))?;
         let (with, without) = if own.contains(&entry) { (first, other) } else { (other, first) };
         let message = format!(
             "in the end, {} has message {} at position {} of `{}`, and {} doesn't",

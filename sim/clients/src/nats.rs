@@ -41,6 +41,8 @@ const SUBJECTS: u32 = 30;
 thread_local! {
     /// The number of connections so far, which names their inboxes. Each world has its own thread.
     static OPENED: Cell<u64> = const { Cell::new(0) };
+    /// The number of the consumer's last delivery; `None` once it has begun to count anew.
+    static DELIVERIES: Cell<Option<u64>> = const { Cell::new(Some(0)) };
 }
 
 #[derive(Debug)]
@@ -121,7 +123,8 @@ impl Broker for Connection {
                         entries,
                     });
                 }
-                let is_redelivered = delivered.is_none_or(|delivered| delivered.times != 1);
+                let is_redelivered =
+                    delivered.is_none_or(|delivered| self.has_forgotten(&delivered) || delivered.times != 1);
                 Ok(Some(Delivery { queue: QUEUE.to_owned(), body, is_redelivered, receipt: reply }))
             }
         }
@@ -185,6 +188,12 @@ impl Message {
 }
 
 impl Connection {
+    /// Whether a consumer in memory has lost its state by this delivery. It then can't tell which messages it had delivered.
+    fn has_forgotten(&self, delivered: &Delivered) -> bool {
+        DELIVERIES.set(DELIVERIES.get().filter(|last| *last < delivered.number).and(Some(delivered.number)));
+        DELIVERIES.get().is_none() && self.uses("consumer-in-memory")
+    }
+
     fn subject(&self, id: Id) -> String {
         match self.uses("subjects") || self.uses("max-per-subject") {
             true => {

@@ -18,6 +18,8 @@ words! {
         LostDisk = 1 "lost-disk",
         /// Any fault happens.
         AnyFault = 2 "any-fault",
+        /// A consumer has handled a message. Each replica then drops it in its own time.
+        Handled = 3 "handled",
     }
 }
 

@@ -298,6 +298,10 @@ impl Connection {
 
 /// Records when a stream with these `settings` may lose messages.
 pub(crate) fn record_caveat(settings: &Settings) {
+    if settings.queue.retention != Retention::Limits {
+        let text = "the stream removes what its consumer has acknowledged".to_owned();
+        record(Fact::Caveat { queue: QUEUE.to_owned(), risk: Risk::Handled, text });
+    }
     let (risk, text) = match settings.queue.storage {
         Storage::Memory => (
             Risk::AnyFault,
