@@ -136,6 +136,8 @@ impl Recovers {
                 }
             }
             Fact::Written { id } if id.client() == u32::MAX => self.why_unserved = None,
+            // A client that is still not served says so again.
+            Fact::Empty { .. } | Fact::Contents { .. } => self.why_unserved = None,
             // A server error doesn't count as served.
             Fact::Refuse { status: 500.., .. } => {}
             Fact::Acknowledge { .. } | Fact::Receive { .. } | Fact::See { .. } | Fact::Refuse { .. }

@@ -99,3 +99,18 @@ fn a_write_is_stale_if_it_comes_back_and_lost_if_it_stays_away() {
     assert_eq!(fates(&[(4, "a1"), (7, "a1")]), [Fate::Lost]);
     assert_eq!(fates(&[(4, "a1"), (5, "b1"), (9, "a1")]), [Fate::Lost]);
 }
+
+#[test]
+fn a_complaint_that_is_over_does_not_explain_a_run_that_has_not_drained() {
+    let verdict = |later: &str| {
+        let mut plan = plan();
+        sim::stack::PROGRAMS.clone_into(&mut plan.stack);
+        let text = format!(
+            "1s client-1 submit id=0.0 attempt=1\n1s client-1 receive id=0.0 output=aa\n20s world healed\n\
+             21s client-1 note text=\"writes still fail\"\n30s client-1 empty queue=q\n{later}80s world end messages=9 steps=9"
+        );
+        check(&recovers::LAW, &plan, &from_text(&text, &NODES).unwrap()).verdict
+    };
+    assert_eq!(verdict(""), Verdict::Undecided);
+    assert_eq!(verdict("45s client-1 note text=\"queue-2 doesn't say what it holds\"\n"), Verdict::Violated);
+}

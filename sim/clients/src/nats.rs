@@ -4,7 +4,7 @@
 mod operations;
 mod stream;
 
-pub(super) use stream::{read_replicas, record_caveat};
+pub(super) use stream::{read_copies, read_replicas, record_caveat};
 
 use super::leader::{Replica, Standing};
 use super::messages::{self, Place};

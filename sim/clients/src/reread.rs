@@ -1,7 +1,7 @@
 //! The final reads of logs and of stores with revisions: all that each replica has, once they agree or their time is over.
 
 use super::settings::Settings;
-use super::{Trouble, Why, mix};
+use super::{Protocol, Trouble, Why, mix, nats};
 use sim::history::Fact;
 use sim::node::record;
 use sim::time::{Instant, sleep, timeout};
@@ -48,14 +48,24 @@ pub(super) async fn in_time<T>(work: impl Future<Output = Result<T, Trouble>>) -
 pub(super) async fn all(settings: &Settings) {
     let (begun, mut pause) = (Instant::now(), PAUSE);
     let (mut noted, mut is_recorded) = (None, false);
+    let (mut readings, mut is_settled) = (Vec::<Reading>::new(), false);
     loop {
-        let readings = settings.protocol.read_replicas(settings).await;
-        let is_complete = !readings.iter().any(Reading::is_late);
+        readings.retain(|reading| !reading.is_copy);
+        // Reading may depose leaders, which would keep a copy from finding its origin.
+        let was_settled = is_settled;
+        if !was_settled {
+            readings = settings.protocol.read_replicas(settings).await;
+        }
         let is_over = begun.elapsed() > settings.converge;
-        let is_final = is_complete && (is_over || agree(&readings));
-        // The run may end before the last replica answers.
-        if is_final || is_over && !is_recorded && readings.iter().any(|reading| reading.facts.is_ok()) {
-            is_recorded = true;
+        is_settled = !readings.iter().any(Reading::is_late) && (is_over || agree(&readings));
+        if settings.protocol == Protocol::Nats {
+            readings.extend(nats::read_copies(settings, &readings).await);
+        }
+        let is_final = is_settled && !readings.iter().any(Reading::is_late);
+        // The run may end before the last replica or copy answers.
+        let is_news = is_over && !is_recorded || is_settled && !was_settled && noted.is_some();
+        if is_final || is_news && readings.iter().any(|reading| reading.facts.is_ok()) {
+            (is_recorded, noted) = (true, None);
             readings.iter().for_each(record_reading);
         }
         if is_final {

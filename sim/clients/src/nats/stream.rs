@@ -313,7 +313,7 @@ pub(crate) fn record_caveat(settings: &Settings) {
     record(Fact::Caveat { queue: QUEUE.to_owned(), risk, text: text.to_owned() });
 }
 
-/// Reads the stream from each replica, and then its copies. Only a leader answers, so each replica is made the leader in turn.
+/// Reads the stream from each replica. Only a leader answers, so each replica is made the leader in turn.
 pub(crate) async fn read_replicas(settings: &Settings) -> Vec<Reading> {
     let (mut readings, mut unread) = (Vec::new(), Err(Trouble::unavailable("there is no server")));
     for endpoint in settings.targets.iter().cycle().take(ELECTIONS_MOST) {
@@ -341,6 +341,12 @@ pub(crate) async fn read_replicas(settings: &Settings) -> Vec<Reading> {
         })),
         Err(trouble) => readings.push(Reading::failed("the stream", trouble)),
     }
+    readings
+}
+
+/// Reads the copies of the stream, whose replicas have given these `readings`.
+pub(crate) async fn read_copies(settings: &Settings, readings: &[Reading]) -> Vec<Reading> {
+    let mut copies = Vec::new();
     let last =
         readings.iter().flat_map(|reading| reading.facts.iter().flatten()).find_map(|fact| match fact {
             Fact::Contents { entries, .. } => entries.last().map(|entry| entry.id),
@@ -353,7 +359,7 @@ pub(crate) async fn read_replicas(settings: &Settings) -> Vec<Reading> {
     }) {
         let copied =
             async { Connection::connect(settings, &settings.targets[0]).await?.copied(name, last).await };
-        readings.push(Reading { is_copy: true, ..Reading::of(name, copied).await });
+        copies.push(Reading { is_copy: true, ..Reading::of(name, copied).await });
     }
-    readings
+    copies
 }
