@@ -17,6 +17,8 @@ pub const FAILOVER_NS: u64 = 10 * SECOND;
 pub const IN_FLIGHT_NS: u64 = SECOND;
 /// Default length of a window of `[objectives]`: enough requests for a share, and short enough to show one fault.
 pub const WINDOW_NS: u64 = 10 * SECOND;
+/// A member of a cluster may end this long after its start if faults kept the others away. Kafka's brokers wait a minute, and then shut down.
+pub const GIVES_UP_NS: std::ops::Range<u64> = 60 * SECOND..63 * SECOND;
 
 // Outages for want of a part that users should do without
 

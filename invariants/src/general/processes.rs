@@ -1,6 +1,7 @@
 //! `processes`: no process ends by itself, unless its machine caused that, and none of its threads or tasks panics.
 
 mod panics;
+mod patience;
 
 use crate::bounds::{Bound, Keepers};
 use crate::logs::without_colours;
@@ -10,6 +11,7 @@ use crate::tolerances::{LOG_LAST_NS, LOG_RECENT_NS, LOG_SIGNAL_NS};
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
 use panics::Panics;
+use patience::Patience;
 use sim::fault::Inject;
 use sim::history::{Down, Event, Fact, NodeIndex, ProgramEnd};
 use sim::plan::Plan;
@@ -17,7 +19,7 @@ use sim::stack::{RESTART, program_roles};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Only faults may end processes. Exempt are processes that restart because their disk fails, or that lack
-/// memory because of other programs.
+/// memory because of other programs. So are members of a cluster that give up waiting for the others.
 pub const LAW: Law = Law {
     name: "processes",
     sentence: "no process crashes, exits or runs out of memory by itself",
@@ -51,6 +53,7 @@ struct Processes {
     /// By node, its number of events in the current batch.
     to_come: Vec<usize>,
     panics: Panics,
+    patience: Patience,
     violations: Violations,
     booted: u64,
     /// The first command of an operator that failed. The run lacks what that was to do.
@@ -75,6 +78,7 @@ impl Processes {
             log: vec![Log::default(); plan.nodes.len()],
             to_come: vec![0; plan.nodes.len()],
             panics: Panics::new(plan),
+            patience: Patience::new(plan),
             violations: Violations::default(),
             booted: 0,
             failed_command: None,
@@ -132,7 +136,9 @@ impl Processes {
 impl Processes {
     /// Whether a process ended by itself; if so, it is reported.
     fn judge(&mut self, event: &Event) -> bool {
+        self.patience.observe(event);
         match &event.fact {
+            Fact::Exit { cause: Down::Returned } if self.patience.has_run_out(event) => {}
             Fact::Boot { .. } => {
                 self.booted += 1;
                 if self.programs.get(event.node.0 as usize).is_some_and(Option::is_some) {

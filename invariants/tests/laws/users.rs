@@ -114,3 +114,21 @@ fn a_complaint_that_is_over_does_not_explain_a_run_that_has_not_drained() {
     assert_eq!(verdict(""), Verdict::Undecided);
     assert_eq!(verdict("45s client-1 note text=\"queue-2 doesn't say what it holds\"\n"), Verdict::Violated);
 }
+
+#[test]
+fn a_member_may_give_up_waiting_for_peers_that_a_fault_keeps_away() {
+    let verdict = |is_member: bool, healed: u64, ends: u64| {
+        let mut plan = plan();
+        plan.settings.extend(is_member.then(|| ("queue.cluster".to_owned(), "queue".to_owned())));
+        let text = format!(
+            "9s world fault-start fault=4 nodes=0\n10s queue-1 boot incarnation=2\n{healed}s world fault-end fault=4\n\
+             {ends}s queue-1 exit cause=returned\n99s world end messages=9 steps=9"
+        );
+        check(&invariants::processes::LAW, &plan, &from_text(&text, &NODES).unwrap()).verdict
+    };
+    assert_eq!(verdict(true, 69, 71), Verdict::Held);
+    assert_eq!(
+        [verdict(false, 69, 71), verdict(true, 20, 71), verdict(true, 50, 55)],
+        [Verdict::Violated; 3]
+    );
+}
