@@ -17,8 +17,10 @@ pub const FAILOVER_NS: u64 = 10 * SECOND;
 pub const IN_FLIGHT_NS: u64 = SECOND;
 /// Default length of a window of `[objectives]`: enough requests for a share, and short enough to show one fault.
 pub const WINDOW_NS: u64 = 10 * SECOND;
-/// A member of a cluster may end this long after its start if faults kept the others away. Kafka's brokers wait a minute, and then shut down.
-pub const GIVES_UP_NS: std::ops::Range<u64> = 60 * SECOND..63 * SECOND;
+/// A starting member of a cluster may give up after this time if faults keep the others away, as Kafka's brokers do.
+pub const GIVES_UP_NS: u64 = 60 * SECOND;
+/// It then has this time to end. Kafka waits a few seconds for its quorum to take note.
+pub const SHUTS_DOWN_NS: u64 = 6 * SECOND;
 
 // Outages for want of a part that users should do without
 

@@ -126,7 +126,7 @@ fn a_member_may_give_up_waiting_for_peers_that_a_fault_keeps_away() {
         );
         check(&invariants::processes::LAW, &plan, &from_text(&text, &NODES).unwrap()).verdict
     };
-    assert_eq!(verdict(true, 69, 71), Verdict::Held);
+    assert_eq!([verdict(true, 69, 71), verdict(true, 89, 90)], [Verdict::Held; 2]);
     assert_eq!(
         [verdict(false, 69, 71), verdict(true, 20, 71), verdict(true, 50, 55)],
         [Verdict::Violated; 3]

@@ -1,15 +1,16 @@
 //! Members of a cluster that give up waiting for the others when they start, and leave the next attempt to their supervisor.
 
-use crate::tolerances::GIVES_UP_NS;
+use crate::tolerances::{GIVES_UP_NS, SHUTS_DOWN_NS};
 use sim::history::{Event, Fact, NodeIndex};
 use sim::plan::Plan;
 use sim::stack::CLUSTER;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 pub(super) struct Patience {
-    /// By member, when it started last.
-    booted_ns: BTreeMap<NodeIndex, u64>,
-    active: BTreeSet<u32>,
+    /// By member, when the wait of its last start is over.
+    over_ns: BTreeMap<NodeIndex, u64>,
+    /// By fault, its start and its nodes.
+    active: BTreeMap<u32, (u64, Vec<NodeIndex>)>,
     /// When a fault ended last.
     calm_ns: u64,
 }
@@ -18,26 +19,36 @@ impl Patience {
     pub(super) fn new(plan: &Plan) -> Self {
         let is_member = |role: &str| plan.settings.contains_key(&format!("{role}.{CLUSTER}"));
         let members = (0..).zip(&plan.nodes).filter(|(_, node)| is_member(&node.role));
-        let booted_ns = members.map(|(index, _)| (NodeIndex(index), 0)).collect();
-        Self { booted_ns, active: BTreeSet::new(), calm_ns: 0 }
+        let over_ns = members.map(|(index, _)| (NodeIndex(index), GIVES_UP_NS)).collect();
+        Self { over_ns, active: BTreeMap::new(), calm_ns: 0 }
     }
 
     pub(super) fn observe(&mut self, event: &Event) {
-        match event.fact {
+        let now_ns = event.at_ns;
+        match &event.fact {
             Fact::Boot { .. } => {
-                _ = self.booted_ns.entry(event.node).and_modify(|at_ns| *at_ns = event.at_ns)
+                _ = self.over_ns.entry(event.node).and_modify(|at_ns| *at_ns = now_ns + GIVES_UP_NS)
             }
-            Fact::FaultStart { fault, .. } => _ = self.active.insert(fault),
-            Fact::FaultEnd { fault } => (_, self.calm_ns) = (self.active.remove(&fault), event.at_ns),
+            Fact::FaultStart { fault, nodes } => _ = self.active.insert(*fault, (now_ns, nodes.clone())),
+            Fact::FaultEnd { fault } => {
+                self.calm_ns = now_ns;
+                let (start_ns, nodes) = self.active.remove(fault).unwrap_or_default();
+                // A paused member notices only now that its time is up.
+                for (_, over_ns) in self.over_ns.iter_mut().filter(|(node, _)| nodes.contains(node)) {
+                    if (start_ns..now_ns).contains(over_ns) {
+                        *over_ns = now_ns;
+                    }
+                }
+            }
             _ => {}
         }
     }
 
     /// Whether this `exit` comes when a member's wait is over, and faults have lasted into the second half of that wait.
     pub(super) fn has_run_out(&self, exit: &Event) -> bool {
-        self.booted_ns.get(&exit.node).is_some_and(|booted_ns| {
-            GIVES_UP_NS.contains(&(exit.at_ns - booted_ns))
-                && (!self.active.is_empty() || self.calm_ns > booted_ns + GIVES_UP_NS.start / 2)
+        self.over_ns.get(&exit.node).is_some_and(|over_ns| {
+            (*over_ns..over_ns + SHUTS_DOWN_NS).contains(&exit.at_ns)
+                && (!self.active.is_empty() || self.calm_ns > over_ns - GIVES_UP_NS / 2)
         })
     }
 }
