@@ -97,7 +97,9 @@ pub(crate) struct Disk {
     file_system: FileSystem,
     /// Files whose data is being written to the medium, what the next commit makes durable, and since when.
     written: Vec<(Inode, Snapshot, u64)>,
-    /// When the oldest write of `written` began.
+    /// The files that were cut short since the last commit.
+    cuts: Vec<journal::Cut>,
+    /// When the oldest of `written` and `cuts` began.
     written_since_ns: Option<u64>,
     /// Where the content differs from what was written, for a page cache elsewhere; `None` without one.
     altered: Option<Vec<(Inode, std::ops::Range<u64>)>>,
@@ -127,6 +129,7 @@ impl Disk {
             damaged: false,
             file_system: FileSystem::Posix,
             written: Vec::new(),
+            cuts: Vec::new(),
             written_since_ns: None,
             altered: None,
             hidden: BTreeSet::new(),
@@ -167,6 +170,7 @@ impl Disk {
         }
         self.process_ended(now_ns);
         self.written.clear();
+        self.cuts.clear();
         self.written_since_ns = None;
         self.cycle += 1;
         self.device.clear();
@@ -226,6 +230,7 @@ impl Disk {
         self.used_bytes = 0;
         self.hidden.clear();
         self.written.clear();
+        self.cuts.clear();
         self.written_since_ns = None;
         self.device.clear();
         self.cycle += 1;
@@ -409,6 +414,7 @@ impl Disk {
         let result = self.file(handle).and_then(|file| {
             check_end(length)?;
             self.change(file, now_ns, |content, rng| content.set_length(length, rng));
+            self.journal_cut(file, now_ns);
             Ok(())
         });
         self.journalled(result, now_ns)

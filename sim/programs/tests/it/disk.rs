@@ -218,6 +218,17 @@ fn ext4_commits_names_after_5_s_and_data_after_30_s() {
 }
 
 #[test]
+fn ext4_commits_that_a_file_was_cut_short() {
+    needs_programs!();
+    let script = "NAMES = 'early late'\n\
+        for name in 'early', 'late': open(name, 'w').write('old data')\n\
+        os.sync(); os.truncate('early', 3)\n\
+        f = open('other', 'w'); f.write('other'); f.flush(); os.fsync(f.fileno()); os.truncate('late', 3)";
+    assert_eq!(after_power_loss(FileSystem::Ext4, 2, script), ["early old", "late old data"]);
+    assert_eq!(after_power_loss(FileSystem::Ext4, 10, script), ["early old", "late old"]);
+}
+
+#[test]
 fn xfs_does_not_write_what_replaces_a_file() {
     needs_programs!();
     let left = after_power_loss(FileSystem::Xfs, 31, RULES);

@@ -69,7 +69,7 @@ struct Chunk {
 
 /// A length, and the change that set it.
 #[derive(Clone, Copy, PartialEq, Eq)]
-struct Length {
+pub(super) struct Length {
     bytes: u64,
     change: u64,
 }
@@ -270,6 +270,18 @@ impl Content {
             self.forget_holes();
         }
         self.change_length(length, rng);
+    }
+
+    /// Its length, if the medium has a greater one.
+    pub(super) fn shorter_length(&self) -> Option<Length> {
+        Some(self.length).filter(|length| length.bytes < self.durable_length.bytes)
+    }
+
+    /// Makes a [shorter `length`](Self::shorter_length) durable, unless a later one is.
+    pub(super) fn commit_length(&mut self, length: Length) {
+        if length.change > self.durable_length.change && length.bytes < self.durable_length.bytes {
+            self.durable_length = length;
+        }
     }
 
     /// Starts a sync.

@@ -3,13 +3,31 @@
 //! Data is written to the medium before the commit that makes it visible (`data=ordered`). Data that overwrites
 //! other data is there before any commit, in parts if power fails meanwhile.
 
+use super::content::Length;
 use super::tree::Inode;
 use super::{Disk, WRITE_BACK_AGE_NS, WRITE_BACK_PERIOD_NS};
 
 /// After this time without an operation, everything is on the medium.
 const SETTLED_NS: u64 = 3 * WRITE_BACK_AGE_NS;
 
+/// A file has become shorter than it is on the medium.
+pub(super) struct Cut {
+    file: Inode,
+    length: Length,
+    /// The number of the last change of names before it.
+    after: u64,
+}
+
 impl Disk {
+    /// Lets the next commit make the length of `file` durable, if that is shorter. It needs no data for that.
+    pub(super) fn journal_cut(&mut self, file: Inode, now_ns: u64) {
+        let length = self.tree.content(file).and_then(|content| content.shorter_length());
+        if let Some(length) = length.filter(|_| self.file_system.has_journal()) {
+            self.cuts.push(Cut { file, length, after: self.tree.last_change() });
+            self.written_since_ns.get_or_insert(now_ns);
+        }
+    }
+
     /// Commits and writes back what is due by `now_ns`.
     pub(super) fn run_journal(&mut self, now_ns: u64) {
         if self.device.free_ns(now_ns) > now_ns || self.effects.is_any_dead() {
@@ -50,6 +68,9 @@ impl Disk {
             content.is_written = false;
             // What is still unsynced was written since.
             content.unsynced_since_ns = content.is_unsynced().then_some(at_ns);
+        }
+        for Cut { file, length, .. } in self.cuts.extract_if(.., |cut| cut.after <= last) {
+            self.tree.content(file).into_iter().for_each(|content| content.commit_length(length));
         }
         self.tree.commit_through(last);
         self.account();
