@@ -17,9 +17,9 @@ pub const FAILOVER_NS: u64 = 10 * SECOND;
 pub const IN_FLIGHT_NS: u64 = SECOND;
 /// Default length of a window of `[objectives]`: enough requests for a share, and short enough to show one fault.
 pub const WINDOW_NS: u64 = 10 * SECOND;
-/// A starting member of a cluster may give up after this time if faults keep the others away, as Kafka's brokers do.
+/// A starting broker of Kafka gives up after this time if faults keep the others away.
 pub const GIVES_UP_NS: u64 = 60 * SECOND;
-/// It then has this time to end. Kafka waits a few seconds for its quorum to take note.
+/// It then has this time to end, since it waits a few seconds for its quorum to take note.
 pub const SHUTS_DOWN_NS: u64 = 6 * SECOND;
 
 // Outages for want of a part that users should do without

@@ -19,7 +19,7 @@ use sim::stack::{RESTART, program_roles};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// Only faults may end processes. Exempt are processes that restart because their disk fails, or that lack
-/// memory because of other programs. So are members of a cluster that give up waiting for the others.
+/// memory because of other programs. So are Kafka's brokers that give up waiting for the others.
 pub const LAW: Law = Law {
     name: "processes",
     sentence: "no process crashes, exits or runs out of memory by itself",

@@ -116,19 +116,21 @@ fn a_complaint_that_is_over_does_not_explain_a_run_that_has_not_drained() {
 }
 
 #[test]
-fn a_member_may_give_up_waiting_for_peers_that_a_fault_keeps_away() {
-    let verdict = |is_member: bool, healed: u64, ends: u64| {
+fn a_broker_may_give_up_waiting_for_peers_that_a_fault_keeps_away() {
+    let (pause, cut) = (2, 4);
+    let verdict = |client: &str, fault: u32, healed: u64, ends: u64| {
         let mut plan = plan();
-        plan.settings.extend(is_member.then(|| ("queue.cluster".to_owned(), "queue".to_owned())));
+        let settings = [("queue.cluster", "queue"), ("workload.client", client)];
+        plan.settings.extend(settings.map(|(name, value)| (name.to_owned(), value.to_owned())));
         let text = format!(
-            "9s world fault-start fault=4 nodes=0\n10s queue-1 boot incarnation=2\n{healed}s world fault-end fault=4\n\
+            "9s world fault-start fault={fault} nodes=0\n10s queue-1 boot incarnation=2\n{healed}s world fault-end fault={fault}\n\
              {ends}s queue-1 exit cause=returned\n99s world end messages=9 steps=9"
         );
         check(&invariants::processes::LAW, &plan, &from_text(&text, &NODES).unwrap()).verdict
     };
-    assert_eq!([verdict(true, 69, 71), verdict(true, 89, 90)], [Verdict::Held; 2]);
-    assert_eq!(
-        [verdict(false, 69, 71), verdict(true, 20, 71), verdict(true, 50, 55)],
-        [Verdict::Violated; 3]
-    );
+    assert_eq!([verdict("kafka", cut, 69, 71), verdict("kafka", pause, 89, 90)], [Verdict::Held; 2]);
+    for (client, healed, ends) in [("etcd", 69, 71), ("kafka", 20, 71), ("kafka", 50, 55), ("kafka", 89, 90)]
+    {
+        assert_eq!(verdict(client, cut, healed, ends), Verdict::Violated, "{client} {healed} {ends}");
+    }
 }

@@ -413,8 +413,9 @@ impl Disk {
     pub(crate) fn set_length(&mut self, handle: Handle, length: u64, now_ns: u64) -> Timed<()> {
         let result = self.file(handle).and_then(|file| {
             check_end(length)?;
+            let old_bytes = self.open_content(file).length();
             self.change(file, now_ns, |content, rng| content.set_length(length, rng));
-            self.journal_cut(file, now_ns);
+            self.journal_cut(file, old_bytes, now_ns);
             Ok(())
         });
         self.journalled(result, now_ns)

@@ -174,7 +174,7 @@ fn wrong_watch(history: &History, at: usize, event: &Event, is_first: bool) -> O
     let Fact::Watch { replica, keys, from, to, versions, .. } = &event.fact else { return None };
     let who = format!("at {}, a watch of `{keys}` on {replica}", readable(event.at_ns));
     // A client that resumes from such a report would get changes that it has had, or never asked for.
-    if versions.is_empty() && to + 1 < *from {
+    if versions.is_empty() && to.saturating_add(1) < *from {
         let message = format!("{who} reports progress to revision {to}, though revision {from} is due");
         return Some(Anomaly::new("a watch's progress goes back", message, &[at], keys));
     }

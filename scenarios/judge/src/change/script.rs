@@ -87,6 +87,10 @@ impl Script {
         only_shows(&self.exchanges[index])
     }
 
+    pub(super) fn removes(&self, index: usize) -> bool {
+        self.exchanges[index].entries.iter().any(|entry| matches!(entry.change, Change::Removed(_)))
+    }
+
     pub(super) fn adds_nothing(&self, index: usize) -> bool {
         self.exchanges[index].entries.iter().all(|entry| entry.change != Change::Added)
     }

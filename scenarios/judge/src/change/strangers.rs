@@ -82,9 +82,10 @@ async fn attempt_all(rig: &mut Rig, script: &Script, version: Version) -> Vec<At
         let mut own = Vec::new();
         for (login, headers) in other_logins(script, &clients, request) {
             let sending = attempt(rig, script, &clients, request, headers);
-            // Another user may have the right to write, and later requests would meet that write.
-            let done =
-                if script.only_shows(request) { Some(sending.await) } else { in_branch(sending).await };
+            // Another user may have the right to write, and later requests would meet that write. A link that logs out
+            // removes a session.
+            let is_harmless = script.only_shows(request) && !script.removes(request);
+            let done = if is_harmless { Some(sending.await) } else { in_branch(sending).await };
             own.extend(done.map(|done| Attempt { login: Some(login), ..done }));
         }
         own.push(attempt(rig, script, &clients, request, Vec::new()).await);

@@ -99,7 +99,7 @@ impl Tally {
             (self.removed, "with less harm than before"),
             (self.accepted, "accepted"),
             (self.not_judged, "not judged"),
-            (self.skipped, "skipped, since the changed code can't alter a stop or a power loss"),
+            (self.skipped, "skipped, since both versions take the same steps at a stop or a power loss"),
             (self.left - self.skipped, "more with `--all`"),
         ];
         counts

@@ -229,6 +229,15 @@ fn ext4_commits_that_a_file_was_cut_short() {
 }
 
 #[test]
+fn a_file_that_is_rewritten_twice_before_a_commit_is_not_left_empty() {
+    needs_programs!();
+    let script = "NAMES = 'state'\n\
+        open('state', 'w').write('old'); os.sync()\n\
+        for _ in 1, 2: open('state', 'w').write('new')";
+    assert_eq!(after_power_loss(FileSystem::Ext4, 10, script), ["state new"]);
+}
+
+#[test]
 fn xfs_does_not_write_what_replaces_a_file() {
     needs_programs!();
     let left = after_power_loss(FileSystem::Xfs, 31, RULES);

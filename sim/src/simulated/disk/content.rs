@@ -272,12 +272,12 @@ impl Content {
         self.change_length(length, rng);
     }
 
-    /// Its length, if the medium has a greater one.
-    pub(super) fn shorter_length(&self) -> Option<Length> {
-        Some(self.length).filter(|length| length.bytes < self.durable_length.bytes)
+    /// Its length, if that is below `bytes`.
+    pub(super) fn length_below(&self, bytes: u64) -> Option<Length> {
+        Some(self.length).filter(|length| length.bytes < bytes)
     }
 
-    /// Makes a [shorter `length`](Self::shorter_length) durable, unless a later one is.
+    /// Makes `length` durable, unless the medium has a later or a shorter one.
     pub(super) fn commit_length(&mut self, length: Length) {
         if length.change > self.durable_length.change && length.bytes < self.durable_length.bytes {
             self.durable_length = length;

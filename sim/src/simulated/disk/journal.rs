@@ -10,7 +10,7 @@ use super::{Disk, WRITE_BACK_AGE_NS, WRITE_BACK_PERIOD_NS};
 /// After this time without an operation, everything is on the medium.
 const SETTLED_NS: u64 = 3 * WRITE_BACK_AGE_NS;
 
-/// A file has become shorter than it is on the medium.
+/// A file has become shorter.
 pub(super) struct Cut {
     file: Inode,
     length: Length,
@@ -19,9 +19,9 @@ pub(super) struct Cut {
 }
 
 impl Disk {
-    /// Lets the next commit make the length of `file` durable, if that is shorter. It needs no data for that.
-    pub(super) fn journal_cut(&mut self, file: Inode, now_ns: u64) {
-        let length = self.tree.content(file).and_then(|content| content.shorter_length());
+    /// Lets the next commit make the length of `file` durable, if that is below `old_bytes`. It needs no data for that.
+    pub(super) fn journal_cut(&mut self, file: Inode, old_bytes: u64, now_ns: u64) {
+        let length = self.tree.content(file).and_then(|content| content.length_below(old_bytes));
         if let Some(length) = length.filter(|_| self.file_system.has_journal()) {
             self.cuts.push(Cut { file, length, after: self.tree.last_change() });
             self.written_since_ns.get_or_insert(now_ns);
@@ -92,6 +92,8 @@ impl Disk {
         let Some(content) = self.tree.content(file) else { return };
         if std::mem::take(&mut content.was_emptied) {
             let now_ns = content.unsynced_since_ns.unwrap_or(0);
+            // The next commit has its new content, or that of an earlier close.
+            self.cuts.retain(|cut| cut.file != file);
             self.start_write(file, now_ns);
         }
     }
