@@ -189,8 +189,10 @@ fn an_operation_knows_its_deleted_lines_its_libraries_and_its_lack_of_a_partner(
     needs_programs!();
     let project = Project::bank();
     project.run("sed -i '/assert wallet/d' app/bank.py; sed -i s/1/2/ app/site-packages/fees.py", 0, &[]);
-    let words =
-        ["1 of 1 changed line; 1 changed function of libraries", "themselves:\n  POST /wallets/{id}/deposit"];
+    let words = [
+        "1 of 1 changed line; 1 changed function of libraries",
+        "race with them:\n  POST /wallets/{id}/deposit",
+    ];
     project.run(RECORD, 0, &words);
     assert_eq!(
         project.functions(),
@@ -215,7 +217,7 @@ fn the_offered_lines_reach_the_share_that_a_team_requires() {
     let offer = text.split_once("to the recording:").unwrap().1.split_once("error:").unwrap().0;
     let text =
         project.run(&format!("echo '{offer}' >>requests.hurl; {required}"), 0, &["2 of 2 changed lines"]);
-    assert!(!text.contains("themselves"), "{text}");
+    assert!(!text.contains("race with them"), "{text}");
     project.run(&format!("{RECORD} --set workload.require=reach=101%"), 2, &["a share such as"]);
 }
 

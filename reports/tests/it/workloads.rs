@@ -115,7 +115,8 @@ fn etcd_keeps_its_revisions_through_a_crash_and_its_old_watches_are_caught() {
     let version = Command::new("etcd").arg("--version").output().unwrap().stdout;
     if String::from_utf8_lossy(&version).contains("Version: 3.4.23") {
         let early = run("delete watch progress", "");
-        assert_eq!(of_violations(&early, "shape"), ["a watch reports progress too early"]);
+        let shapes = ["a watch reports progress too early", "a watch's progress goes back"];
+        assert_eq!(of_violations(&early, "shape"), shapes);
     }
 }
 
