@@ -4,6 +4,7 @@ mod armed;
 pub(crate) mod commands;
 mod effect;
 mod injection;
+mod rarity;
 pub(crate) mod stalls;
 
 pub(crate) use armed::Armed;

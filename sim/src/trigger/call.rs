@@ -1,8 +1,6 @@
 //! System calls as triggers, for faults inside a step of a program that has no marks.
 
-use crate::file_pattern::FilePattern;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
 
 /// The kinds of system calls that can trigger a fault, and what each stands for. A service in Rust has the first
 /// [`CALLS_OF_FILES`], through [`fs`](crate::fs).
@@ -50,24 +48,6 @@ impl Call {
     /// The names that a call may have.
     pub fn names() -> impl Iterator<Item = &'static str> {
         CALLS.iter().map(|(name, _)| *name).chain([RARE_CALL])
-    }
-}
-
-/// Tells the calls that [`RARE_CALL`] stands for.
-#[derive(Default)]
-pub(crate) struct Rarity {
-    /// By role, call, kind of file, and whether the call has returned.
-    counts: BTreeMap<(String, String, String, bool), u64>,
-}
-
-impl Rarity {
-    /// Counts a call by a node of `role`. Returns whether it is rare.
-    pub(crate) fn count(&mut self, role: &str, name: &str, file: Option<&str>, returned: bool) -> bool {
-        let Some(file) = file.filter(|file| FilePattern::is_state(file)) else { return false };
-        let kind = (role.to_owned(), name.to_owned(), FilePattern::kind_of(file), returned);
-        let count = self.counts.entry(kind).or_default();
-        *count += 1;
-        count.is_power_of_two()
     }
 }
 

@@ -1,12 +1,13 @@
 //! Faults that wait for a trigger.
 
+use super::rarity::Rarity;
 use super::{Injectable, effect, set_off};
 use crate::file_pattern::FilePattern;
 use crate::history::{Event, Fact, NodeIndex, WORLD};
 use crate::simulated::event_queue::QueuedEvent;
 use crate::simulated::kernel::{self, Kernel, Node};
 use crate::simulated::reached;
-use crate::trigger::call::{self, Call, RARE_CALL, Rarity};
+use crate::trigger::call::{self, Call, RARE_CALL};
 use crate::trigger::member::Member;
 use crate::trigger::{Cause, Load, Trigger};
 use std::cell::Cell;
