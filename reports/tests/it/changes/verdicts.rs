@@ -196,7 +196,7 @@ fn old_passwords_reads_by_post_and_links_in_mails_must_keep_working() {
         ("s/::-1/::-2/", 1, "POST /login fails after the rollout"),
         ("s/gold/premium/", 1, "POST /search"),
         ("s/token=[0-9a-f]*/token=/", 1, "the personal link for ann@example.com is never sent"),
-        ("s/?token=/tickets#/", 0, "no finding"),
+        ("s/?token=/tickets#/", 0, "Warning: POST /tickets gives another value"),
     ] {
         let rehearse = "hogwash survive --from HEAD --only change:old-";
         project.run(&format!("git checkout -q .; sed -i '{edit}' *.py; {rehearse}"), code, &[words]);
