@@ -1,7 +1,7 @@
 //! `processes`: no process ends by itself, unless its machine caused that, and none of its threads or tasks panics.
 
 mod panics;
-mod patience;
+mod registration;
 
 use crate::bounds::{Bound, Keepers};
 use crate::logs::without_colours;
@@ -11,7 +11,7 @@ use crate::tolerances::{LOG_LAST_NS, LOG_RECENT_NS, LOG_SIGNAL_NS};
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
 use panics::Panics;
-use patience::Patience;
+use registration::RegistrationTimeout;
 use sim::fault::Inject;
 use sim::history::{Down, Event, Fact, NodeIndex, ProgramEnd};
 use sim::plan::Plan;
@@ -53,7 +53,7 @@ struct Processes {
     /// By node, its number of events in the current batch.
     to_come: Vec<usize>,
     panics: Panics,
-    patience: Patience,
+    registration: RegistrationTimeout,
     violations: Violations,
     booted: u64,
     /// The first command of an operator that failed. The run lacks what that was to do.
@@ -78,7 +78,7 @@ impl Processes {
             log: vec![Log::default(); plan.nodes.len()],
             to_come: vec![0; plan.nodes.len()],
             panics: Panics::new(plan),
-            patience: Patience::new(plan),
+            registration: RegistrationTimeout::new(plan),
             violations: Violations::default(),
             booted: 0,
             failed_command: None,
@@ -136,9 +136,9 @@ impl Processes {
 impl Processes {
     /// Whether a process ended by itself; if so, it is reported.
     fn judge(&mut self, event: &Event) -> bool {
-        self.patience.observe(event);
+        self.registration.observe(event);
         match &event.fact {
-            Fact::Exit { cause: Down::Returned } if self.patience.has_run_out(event) => {}
+            Fact::Exit { cause: Down::Returned } if self.registration.has_timed_out(event) => {}
             Fact::Boot { .. } => {
                 self.booted += 1;
                 if self.programs.get(event.node.0 as usize).is_some_and(Option::is_some) {

@@ -7,7 +7,7 @@ use sim::plan::Plan;
 use sim::stack::CLUSTER;
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) struct Patience {
+pub(super) struct RegistrationTimeout {
     /// By broker, when the wait of its last start is over.
     over_ns: BTreeMap<NodeIndex, u64>,
     /// The faults that are pauses.
@@ -18,7 +18,7 @@ pub(super) struct Patience {
     calm_ns: u64,
 }
 
-impl Patience {
+impl RegistrationTimeout {
     pub(super) fn new(plan: &Plan) -> Self {
         let is_kafka = plan.settings.get("workload.client").is_some_and(|client| client == "kafka");
         let is_member = |role: &str| is_kafka && plan.settings.contains_key(&format!("{role}.{CLUSTER}"));
@@ -55,7 +55,7 @@ impl Patience {
     }
 
     /// Whether this `exit` comes when a broker's wait is over, and faults have lasted into the second half of that wait.
-    pub(super) fn has_run_out(&self, exit: &Event) -> bool {
+    pub(super) fn has_timed_out(&self, exit: &Event) -> bool {
         self.over_ns.get(&exit.node).is_some_and(|over_ns| {
             (*over_ns..over_ns + SHUTS_DOWN_NS).contains(&exit.at_ns)
                 && (!self.active.is_empty() || self.calm_ns > over_ns - GIVES_UP_NS / 2)
