@@ -37,7 +37,7 @@ use sim::plan::{Arrivals, DiskPlan, NetworkPlan, Objectives, Step, Workload};
 use sim::stack::{SettingKind, Stack, program_roles};
 use std::collections::{BTreeMap, BTreeSet};
 use toml::Spanned;
-use toml::de::DeValue;
+use toml::de::{DeTable, DeValue};
 use worlds::World;
 
 /// Maximum requests per run, since each takes memory before it is sent.
@@ -111,7 +111,11 @@ impl Scenario {
         let source = text_of(source, origin)?;
         let log = Log::of_file(origin);
         let table = section::parse(source, &log);
-        // After a syntax error, other problems would be misleading.
+        if is_plan(table.get_ref()) {
+            let problem = Diagnostic::of_file("this is the plan of one run, and no scenario");
+            log.push(problem.help(format!("repeat that run with `hogwash replay {origin}`")));
+        }
+        // After those, other problems would be misleading.
         let readable = log.is_empty();
         let root = Section::root(table.get_ref(), "a scenario", &log);
         let scenario = if readable { read(&root, stack) } else { None };
@@ -130,6 +134,11 @@ impl Scenario {
     pub fn nodes_of(&self, variant: Option<&Variant>) -> Vec<RoleNodes> {
         changed(&self.nodes, variant)
     }
+}
+
+/// Each plan has these keys, and no scenario does.
+fn is_plan(table: &DeTable<'_>) -> bool {
+    ["stack", "scenario", "seed"].iter().all(|key| table.contains_key(*key))
 }
 
 /// The file as text.

@@ -43,6 +43,7 @@ const SET_UP_NS: u64 = SECOND / 2;
 const FAILOVER_NS: u64 = 5 * SECOND;
 /// The setting with the operations of built-in clients, each of which reaches a mark of its name.
 const OPERATIONS: &str = "workload.operations";
+const OPTIONS: &str = "workload.options";
 /// The end of the setting with a role's small limits.
 const LIMITS: &str = ".limits";
 
@@ -129,7 +130,7 @@ impl<'a> Dense<'a> {
         };
         match number {
             0 => faults.add_bursts(&[Kind::Pause, Kind::SlowDisk]),
-            _ => faults.add_all(style, members, &self.operations(&plan)),
+            _ => faults.add_all(style, style.turn(self.made, subject), members, &self.operations(&plan)),
         }
         let blackout = Inject::PowerLoss(on(&system.nodes()));
         if BLACKOUTS.contains(&number) && !self.avoids(&blackout, system) {
@@ -160,8 +161,8 @@ impl<'a> Dense<'a> {
             _ if number == 0 => 4 * beat_ns,
             _ if is_own => system.at(85).saturating_sub(from_ns).clamp(4 * beat_ns, SPAN.1),
             // These are long, and need their low load.
-            Style::Walk if self.sets_load(system) => walk::STEPS * failover_ns,
-            Style::Calls if self.sets_load(system) => 2 * SPAN.0 * beat_ns,
+            Style::Walk | Style::Relay if self.sets_load(system) => walk::STEPS * failover_ns,
+            Style::Calls | Style::Restarts if self.sets_load(system) => 2 * SPAN.0 * beat_ns,
             _ => SPAN.0 * beat_ns,
         };
         Pace { beat_ns, failover_ns: failover_ns.min(span_ns / 4), span_ns }
@@ -185,20 +186,23 @@ impl<'a> Dense<'a> {
             // Kills at calls can only hit the code that runs, and with little data each of its steps is hit more often.
             Style::Calls => (vec![OPERATIONS.to_owned()], Some("workload.keys")),
             // The one write that a walk has left without a quorum must not be overwritten.
-            Style::Walk => (Vec::new(), Some("workload.writes-per-key")),
+            Style::Walk | Style::Relay => (Vec::new(), Some("workload.writes-per-key")),
+            // Options decide what is kept in files.
+            Style::Restarts => (vec![OPTIONS.to_owned()], Some("workload.writes-per-key")),
             _ => (Vec::new(), None),
         };
         let has_boot = plan.boot().is_some();
         let is_late = |name: &str| !has_boot || name == "load" || boot::is_late(&system.plan, name);
-        let servers = servers(self.made);
+        // Small limits hide bugs too: a snapshot heals what a damaged log would pass on. So one set in three is plain.
+        let servers = servers(self.made).filter(|set| set % 3 != 1);
         open.choices.retain(|choice| servers.is_some() || is_late(draws::name(choice)));
         // Some code needs several small limits together, as a snapshot that is sent to a member does.
-        if servers.is_some_and(|set| set % 2 == 0) {
+        if servers.is_some_and(|set| set % 3 == 0) {
             let limits = open.choices.iter().map(draws::name).filter(|name| name.ends_with(LIMITS));
             open.wide.extend(limits.map(str::to_owned));
         }
         // The first power loss tests the user's own setup, which an option such as `flush` would cure.
-        open.choices.retain(|choice| number != BLACKOUTS[0] || draws::name(choice) != "workload.options");
+        open.choices.retain(|choice| number != BLACKOUTS[0] || draws::name(choice) != OPTIONS);
         let stream = |name: &str| {
             let set = self.shard.batch_index(servers.unwrap_or(0));
             let owner = if is_late(name) { format!("dense/{number}") } else { format!("servers/{set}") };

@@ -40,6 +40,10 @@ use Kind as K;
 const KILLS: [Kind; 2] = [K::Crash, K::PowerLoss];
 /// The kinds that keep a node from taking part.
 const ABSENCES: [Kind; 5] = [K::Crash, K::PowerLoss, K::Stop, K::Pause, K::Isolate];
+/// The kinds with which a node starts anew.
+const RESTARTS: [Kind; 3] = [K::Crash, K::PowerLoss, K::Stop];
+/// Whether a node is killed or stopped. As a ring, this has each sequence of three once.
+const IS_KILLED: [bool; 8] = [false, false, false, true, false, true, true, true];
 /// The kinds that restart nothing.
 const OF_NODES: [Kind; 4] = [K::Pause, K::Pause, K::StuckDisk, K::SlowDisk];
 const OF_LINKS: [Kind; 5] = [K::Isolate, K::Isolate, K::CutOneLink, K::Clog, K::Delay];
@@ -80,8 +84,36 @@ pub(super) struct Faults<'a> {
 }
 
 impl Faults<'_> {
-    /// Adds the faults of a run in this `style`, whose clients make these `operations`. A walk needs `members`.
-    pub(super) fn add_all(&mut self, style: Style, members: &[String], operations: &[String]) {
+    /// Adds the faults of a run in this `style`, which has had `turn` runs before. A walk needs `members`, and clients make these `operations`.
+    pub(super) fn add_all(&mut self, style: Style, turn: usize, members: &[String], operations: &[String]) {
+        match (style, self.in_turn(&RESTARTS, turn), self.in_turn(&KILLS, turn)) {
+            (Style::Relay, Some(kind), _) => self.add_relay(members, kind),
+            (Style::Restarts, _, Some(kill)) if !self.avoids(K::Stop) => self.add_restarts(kill),
+            (Style::Relay, ..) => self.add_drawn(Style::Walk, members, operations),
+            _ => self.add_drawn(style, members, operations),
+        }
+    }
+
+    /// The one of `kinds` whose turn it is. Costly clusters get few runs, so chance would often leave one out.
+    fn in_turn(&self, kinds: &[Kind], turn: usize) -> Option<Kind> {
+        kinds.iter().copied().filter(|kind| !self.avoids(*kind)).cycle().nth(turn)
+    }
+
+    /// Restarts one node, after each sequence of three stops and `kill`s.
+    fn add_restarts(&mut self, kill: Kind) {
+        let ((_, node), first) = (self.victim(0), self.rng.below(0..IS_KILLED.len() as u64) as usize);
+        let (count, [from_ns, until_ns]) = (IS_KILLED.len() + 2, self.span_ns);
+        let slot_ns = (until_ns - from_ns) / count as u64 / MILLISECOND * MILLISECOND;
+        for (step, is_killed) in (0..).zip(IS_KILLED.into_iter().cycle().skip(first).take(count)) {
+            let inject = self.inject(if is_killed { kill } else { K::Stop }, std::slice::from_ref(&node));
+            let length_ns = self.jittered(slot_ns, &[5, 10, 20]);
+            self.strike = self.strike.clone().at(from_ns + step * slot_ns, length_ns, inject);
+        }
+        self.strike = self.strike.clone().followed_by(slot_ns);
+    }
+
+    /// Adds faults of a few drawn kinds.
+    fn add_drawn(&mut self, style: Style, members: &[String], operations: &[String]) {
         let kinds = self.kinds(style);
         self.favourite = Some(self.victim(0)).filter(|_| self.rng.chance(0.4));
         let kills = Vec::from_iter(kinds.iter().copied().filter(|kind| KILLS.contains(kind)));
@@ -250,6 +282,21 @@ impl Faults<'_> {
                 by_ns: self.about(&[2, 10, 40]),
                 jitter_ns: 0,
             }),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn restarts_have_each_sequence_of_three_wherever_they_begin() {
+        for first in 0..IS_KILLED.len() {
+            let restarts =
+                Vec::from_iter(IS_KILLED.into_iter().cycle().skip(first).take(IS_KILLED.len() + 2));
+            assert_eq!(BTreeSet::from_iter(restarts.windows(3)).len(), 8);
         }
     }
 }

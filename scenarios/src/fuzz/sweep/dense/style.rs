@@ -18,16 +18,21 @@ pub(super) enum Style {
     Slow,
     /// Members leave and return one at a time, so the cluster lives on its bare quorum or just below it.
     Walk,
+    /// A walk in which each leader is left alone, and then hands over to a member that has just caught up.
+    Relay,
+    /// One node is stopped and killed in every order, since a start finds on its disk what its last lives have left.
+    Restarts,
     /// Kills at system calls, with so few requests that no later write repairs what they interrupt.
     Calls,
 }
 
-use Style::{Bursts, Calls, Quick, Slow, Walk};
+use Style::{Bursts, Calls, Quick, Relay, Restarts, Slow, Walk};
 
 /// The runs that come before the cluster's failover is timed, and the turns of the others.
 const FIRST: [Style; super::PLAIN as usize] = [Bursts, Quick];
-const WITH_QUORUM: [Style; 10] = [Walk, Calls, Bursts, Walk, Quick, Walk, Calls, Bursts, Walk, Slow];
-const ALONE: [Style; 9] = [Calls, Calls, Bursts, Calls, Calls, Slow, Calls, Calls, Quick];
+const WITH_QUORUM: [Style; 11] =
+    [Walk, Calls, Bursts, Restarts, Relay, Quick, Walk, Calls, Relay, Bursts, Slow];
+const ALONE: [Style; 10] = [Calls, Calls, Bursts, Calls, Calls, Slow, Calls, Calls, Quick, Restarts];
 const OTHERS: [Style; 6] = [Bursts, Calls, Quick, Bursts, Slow, Bursts];
 
 /// What a system offers to faults.
@@ -41,22 +46,30 @@ pub(super) enum Subject {
 }
 
 impl Style {
-    /// That of the run after `made` others.
-    pub(super) fn of(made: u64, subject: Subject) -> Self {
+    fn all(subject: Subject) -> impl Iterator<Item = Self> {
         let turns = match subject {
             Subject::Quorum => &WITH_QUORUM[..],
             Subject::Store => &ALONE,
             Subject::Other => &OTHERS,
         };
-        let mut all = FIRST.iter().chain(turns.iter().cycle());
-        all.nth(made as usize).copied().unwrap_or(Bursts)
+        FIRST.into_iter().chain(turns.iter().copied().cycle())
+    }
+
+    /// That of the run after `made` others.
+    pub(super) fn of(made: u64, subject: Subject) -> Self {
+        Self::all(subject).nth(made as usize).unwrap_or(Bursts)
+    }
+
+    /// How many of the first `made` runs have it.
+    pub(super) fn turn(self, made: u64, subject: Subject) -> usize {
+        Self::all(subject).take(made as usize).filter(|style| *style == self).count()
     }
 
     /// The factor of its times. Its load has the inverse one, so most runs have about as many requests.
     pub(super) fn stretch(self) -> f64 {
         match self {
             Quick => 0.25,
-            Bursts | Walk | Calls => 1.0,
+            Bursts | Walk | Relay | Restarts | Calls => 1.0,
             Slow => 4.0,
         }
     }
@@ -67,8 +80,8 @@ impl Style {
         match self {
             Quick => (drawn / self.stretch()).min(QUICK_PER_S.max(own)),
             Calls => own.min(QUIET_PER_S),
-            Walk => (own.min(RATE_PER_S).min(PER_STEP / failover_s) * factor).ceil(),
-            Bursts | Slow => (own.min(RATE_PER_S) * factor / self.stretch()).ceil(),
+            Walk | Relay => (own.min(RATE_PER_S).min(PER_STEP / failover_s) * factor).ceil(),
+            Bursts | Restarts | Slow => (own.min(RATE_PER_S) * factor / self.stretch()).ceil(),
         }
     }
 }
@@ -100,7 +113,7 @@ mod tests {
 
     #[test]
     fn only_a_quorum_walks() {
-        let walks = |subject| (0..52).filter(|made| Style::of(*made, subject) == Walk).count();
+        let walks = |subject| Walk.turn(57, subject) + Relay.turn(57, subject);
         assert_eq!([Subject::Quorum, Subject::Store, Subject::Other].map(walks), [20, 0, 0]);
     }
 }

@@ -14,8 +14,24 @@ pub(super) const STEPS: u64 = 18;
 /// A member, and the steps at which it leaves and returns.
 type Absence = (usize, [usize; 2]);
 
-/// Draws `steps` steps for this many `members`, of which `most` may be away. Returns the absences, and for each step whether a quorum is left.
-fn walk(members: usize, most: usize, steps: usize, rng: &mut Stream) -> (Vec<Absence>, Vec<bool>) {
+/// The steps of a walk.
+struct Route {
+    absences: Vec<Absence>,
+    /// For each step, whether a quorum is left.
+    quorums: Vec<bool>,
+}
+
+impl Route {
+    /// The members that are still `away`, each since some step, return at its end.
+    fn ending(mut absences: Vec<Absence>, away: Vec<(usize, usize)>, quorums: Vec<bool>) -> Self {
+        absences.extend(away.into_iter().map(|(member, left)| (member, [left, quorums.len()])));
+        absences.sort_by_key(|(_, [left, _])| *left);
+        Self { absences, quorums }
+    }
+}
+
+/// Draws `steps` steps for this many `members`, of which `most` may be away.
+fn walk(members: usize, most: usize, steps: usize, rng: &mut Stream) -> Route {
     let spare = (members - 1) / 2;
     let (mut away, mut absences, mut quorums) = (Vec::<(usize, usize)>::new(), Vec::new(), Vec::new());
     for step in 0..steps {
@@ -33,20 +49,58 @@ fn walk(members: usize, most: usize, steps: usize, rng: &mut Stream) -> (Vec<Abs
         }
         quorums.push(away.len() <= spare);
     }
-    absences.extend(away.into_iter().map(|(member, left)| (member, [left, steps])));
-    absences.sort_by_key(|(_, [left, _])| *left);
-    (absences, quorums)
+    Route::ending(absences, away, quorums)
+}
+
+/// The same for a relay. The member that has been present longest most likely leads. By turns, it loses its quorum to the leaving of
+/// the newest member, and leaves itself; it is then replaced by the one that knows least.
+fn relay(members: usize, steps: usize, rng: &mut Stream) -> Route {
+    let spare = (members - 1) / 2;
+    let mut present = Vec::from_iter(0..members);
+    rng.shuffle(&mut present);
+    let (mut away, mut absences, mut quorums) = (Vec::<(usize, usize)>::new(), Vec::new(), Vec::new());
+    let mut has_leader_left = true;
+    for step in 0..steps {
+        if away.len() > spare {
+            let place = if has_leader_left { 0 } else { rng.below(0..away.len() as u64) as usize };
+            let (member, left) = away.remove(place);
+            absences.push((member, [left, step]));
+            present.push(member);
+        } else {
+            has_leader_left ^= away.len() == spare;
+            let place = if has_leader_left && away.len() == spare { 0 } else { present.len() - 1 };
+            away.push((present.remove(place), step));
+        }
+        quorums.push(away.len() <= spare);
+    }
+    Route::ending(absences, away, quorums)
 }
 
 impl Faults<'_> {
-    /// Walks with `members`, which stay away by one of `kinds`. Each quorum gets the time of a failover.
-    ///
-    /// Catching up takes milliseconds, so nothing would ever meet it. In a walk that `is_rough`, a returning member is often slow,
-    /// and the next step may follow at once.
+    /// Walks at random with `members`, which stay away by one of `kinds`.
     pub(super) fn add_walk(&mut self, members: &[String], kinds: &[Kind], is_rough: bool) {
         let spares_one = kinds.iter().any(|kind| self.avoids_shared(*kind));
         let most = members.len() - usize::from(spares_one);
-        let (absences, quorums) = walk(members.len(), most, STEPS as usize, &mut self.rng);
+        let route = walk(members.len(), most, STEPS as usize, &mut self.rng);
+        self.follow(route, members, kinds, is_rough);
+    }
+
+    pub(super) fn add_relay(&mut self, members: &[String], kind: Kind) {
+        let route = relay(members.len(), STEPS as usize, &mut self.rng);
+        self.follow(route, members, &[kind], false);
+    }
+
+    /// Each quorum gets the time of a failover.
+    ///
+    /// Catching up takes milliseconds, so nothing would ever meet it. In a walk that `is_rough`, a returning member is often slow,
+    /// and the next step may follow at once.
+    fn follow(
+        &mut self,
+        Route { absences, quorums }: Route,
+        members: &[String],
+        kinds: &[Kind],
+        is_rough: bool,
+    ) {
         let mut times_ns = vec![self.span_ns[0] + self.beat_ns / 2];
         for has_quorum in quorums {
             // A leader may not even notice that it has lost its quorum.
@@ -82,11 +136,18 @@ mod tests {
 
     /// The members that are away after each step.
     fn states(members: usize, seed: u64) -> Vec<Vec<usize>> {
-        let (absences, quorums) = walk(members, members, STEPS as usize, &mut Stream::named(seed, "walk"));
+        states_on(walk(members, members, STEPS as usize, &mut Stream::named(seed, "walk")), members)
+    }
+
+    fn relay_states(members: usize, seed: u64) -> Vec<Vec<usize>> {
+        states_on(relay(members, STEPS as usize, &mut Stream::named(seed, "walk")), members)
+    }
+
+    fn states_on(Route { absences, quorums }: Route, members: usize) -> Vec<Vec<usize>> {
         let state = |(step, has_quorum): (usize, bool)| {
             let away = absences.iter().filter(|(_, [left, back])| (*left..*back).contains(&step));
             let away = Vec::from_iter(away.map(|(member, _)| *member));
-            assert_eq!(2 * away.len() < members, has_quorum, "seed {seed}, step {step}");
+            assert_eq!(2 * away.len() < members, has_quorum, "step {step}");
             away
         };
         quorums.into_iter().enumerate().map(state).collect()
@@ -97,14 +158,18 @@ mod tests {
         for (members, seed) in
             [3, 4, 5, 7].into_iter().flat_map(|members| (0..50).map(move |seed| (members, seed)))
         {
-            let states = states(members, seed);
-            assert!(states.windows(2).all(|pair| pair[0].len().abs_diff(pair[1].len()) == 1), "{states:?}");
-            assert!(states[members..].iter().any(|away| 2 * away.len() < members), "{states:?}");
+            for states in [states(members, seed), relay_states(members, seed)] {
+                assert!(
+                    states.windows(2).all(|pair| pair[0].len().abs_diff(pair[1].len()) == 1),
+                    "{states:?}"
+                );
+                assert!(states[members..].iter().any(|away| 2 * away.len() < members), "{states:?}");
+            }
         }
     }
 
     #[test]
-    fn most_walks_let_a_member_pass_on_what_only_one_other_had() {
+    fn most_walks_and_all_relays_let_a_member_pass_on_what_only_one_other_had() {
         // One member is alone, a second joins it, and then the third joins the second.
         let hands_on = |steps: &[Vec<usize>]| {
             let alone = |away: &Vec<usize>| (away.len() == 2).then(|| 3 - away[0] - away[1]);
@@ -117,5 +182,12 @@ mod tests {
         };
         let count = (0..100).filter(|seed| states(3, *seed).windows(4).any(hands_on)).count();
         assert!(count > 50, "{count} of 100");
+        for seed in 0..100 {
+            assert_eq!(
+                relay_states(3, seed).windows(4).filter(|steps| hands_on(steps)).count(),
+                4,
+                "seed {seed}"
+            );
+        }
     }
 }
