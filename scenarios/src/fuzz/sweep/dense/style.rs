@@ -80,7 +80,9 @@ impl Style {
         match self {
             Quick => (drawn / self.stretch()).min(QUICK_PER_S.max(own)),
             Calls => own.min(QUIET_PER_S),
-            Walk | Relay => (own.min(RATE_PER_S).min(PER_STEP / failover_s) * factor).ceil(),
+            Walk => (own.min(RATE_PER_S).min(PER_STEP / failover_s) * factor).ceil(),
+            // A leader soon notices that it is alone, and a write must reach it before that.
+            Relay => own.min(RATE_PER_S).min(3.0 * PER_STEP / failover_s).ceil(),
             Bursts | Restarts | Slow => (own.min(RATE_PER_S) * factor / self.stretch()).ceil(),
         }
     }
