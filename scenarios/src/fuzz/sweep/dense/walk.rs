@@ -52,8 +52,8 @@ fn walk(members: usize, most: usize, steps: usize, rng: &mut Stream) -> Route {
     Route::ending(absences, away, quorums)
 }
 
-/// The same for a relay. The member that has been present longest most likely leads. By turns, it loses its quorum to the leaving of
-/// the newest member, and leaves itself; it is then replaced by the one that knows least.
+/// The same for a relay. The member that has been present longest most likely leads. It loses its quorum when the newest member
+/// leaves for a while. Then it leaves itself, and is replaced by the member that knows least.
 fn relay(members: usize, steps: usize, rng: &mut Stream) -> Route {
     let spare = (members - 1) / 2;
     let mut present = Vec::from_iter(0..members);
@@ -62,8 +62,7 @@ fn relay(members: usize, steps: usize, rng: &mut Stream) -> Route {
     let mut has_leader_left = true;
     for step in 0..steps {
         if away.len() > spare {
-            let place = if has_leader_left { 0 } else { rng.below(0..away.len() as u64) as usize };
-            let (member, left) = away.remove(place);
+            let (member, left) = away.remove(if has_leader_left { 0 } else { spare });
             absences.push((member, [left, step]));
             present.push(member);
         } else {
