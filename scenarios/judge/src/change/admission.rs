@@ -1,7 +1,7 @@
 //! Answers whether the platform takes a change: its objections become findings, as far as the run bears them out.
 
 use super::examiner::Examiner;
-use super::objection::{Call, Condition, Objection, Rule};
+use super::objection::{Call, Condition, Objection, Route, Rule};
 use super::script::Script;
 use super::{Answer, Finding, Harm, Question, Stage, StageKind, Unit, Version};
 use crate::requests;
@@ -35,13 +35,15 @@ fn holds(condition: &Condition, examiner: &Examiner, script: Option<&Script>) ->
         Condition::BeginsToCall(unit, call) => {
             makes(unit, Version::New, call) && !makes(unit, Version::Old, call)
         }
-        Condition::Requested(lost, kept) => {
-            let exchanges = script.iter().flat_map(|script| &script.exchanges);
-            let mut paths =
-                exchanges.filter(|one| one.response.status < 400).map(|one| requests::path(&one.request));
-            paths.any(|path| lost.takes(path) && !kept.iter().any(|route| route.takes(path)))
-        }
+        Condition::Requested(lost, kept) => script.is_some_and(|script| needs_route(script, lost, kept)),
     }
+}
+
+/// Whether a request that works takes the `lost` route, and none of the `kept` ones.
+fn needs_route(script: &Script, lost: &Route, kept: &[Route]) -> bool {
+    let working = script.exchanges.iter().filter(|one| one.response.status < 400);
+    let mut paths = working.map(|one| requests::path(&one.request));
+    paths.any(|path| lost.takes(path) && !kept.iter().any(|route| route.takes(path)))
 }
 
 /// The answer by what has run so far, with one finding for each harm and subject.
@@ -114,4 +116,40 @@ pub(super) fn doubt_migrations(examiner: &Examiner) {
         unjudged: Some(why),
         ..Answer::default()
     });
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{ROLLING, change, script};
+    use super::*;
+
+    #[test]
+    fn an_objection_fails_unless_it_is_about_a_job_or_the_restart_of_an_old_pod() {
+        for (rule, word, fails) in [
+            (Rule::Refused, "rejected", true),
+            (Rule::JobExists, "rejected", false),
+            (Rule::NoRestart, "rejected", false),
+            (Rule::Detached, "detached", true),
+            (Rule::NoWay, "unreachable", true),
+            (Rule::NoWayInRollout, "unreachable", true),
+            (Rule::NoWayInRollback, "unreachable", true),
+        ] {
+            let one = finding(&Objection::new(rule, "web", "it differs"));
+            assert_eq!((&*one.harm.word(), one.fails(&change(ROLLING, &[]))), (word, fails), "{rule:?}");
+        }
+    }
+
+    #[test]
+    fn a_removed_path_of_an_ingress_counts_only_if_a_working_request_needs_it() {
+        let script = script("GET /api/notes; 200; GET /admin; 404");
+        let route = |path: &str| Route { path: path.to_owned(), is_exact: false };
+        for (lost, kept, expected) in [
+            ("/api", "/notes", true),
+            ("/api", "/", false),
+            ("/ap", "/notes", false),
+            ("/admin", "/notes", false),
+        ] {
+            assert_eq!(needs_route(&script, &route(lost), &[route(kept)]), expected, "{lost} {kept}");
+        }
+    }
 }

@@ -436,8 +436,20 @@ pub(super) fn of_rules(
         other => return (Vec::new(), other.err()),
     };
     let [old, new] = scripts.map(|script| broken_rules(application, script, &rules));
+    let unsent = rules.keys().find(|name| !new.contains_key(*name));
+    (
+        newly_broken([&old, &new]),
+        unsent.map(|name| format!("the rules of `[{name}]` aren't checked, since no such request succeeds")),
+    )
+}
+
+/// By operation, the evidence for each rule that it breaks.
+type BrokenRules = BTreeMap<String, BTreeMap<String, String>>;
+
+/// The rules that the `new` version breaks, unless the `old` one does so in the same way.
+fn newly_broken([old, new]: [&BrokenRules; 2]) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for (name, broken) in &new {
+    for (name, broken) in new {
         for (rule, evidence) in broken {
             if old.get(name).is_some_and(|known| known.get(rule) == Some(evidence)) {
                 tell(&News::Warning(format!("both versions break the rule `{rule}` of {name}")));
@@ -450,19 +462,11 @@ pub(super) fn of_rules(
             }
         }
     }
-    let unsent = rules.keys().find(|name| !new.contains_key(*name));
-    (
-        findings,
-        unsent.map(|name| format!("the rules of `[{name}]` aren't checked, since no such request succeeds")),
-    )
+    findings
 }
 
-/// For each operation with rules that `script` has, the evidence by broken rule.
-fn broken_rules(
-    application: &mut Application,
-    script: &Script,
-    rules: &Rules,
-) -> BTreeMap<String, BTreeMap<String, String>> {
+/// Has each operation with rules that `script` has.
+fn broken_rules(application: &mut Application, script: &Script, rules: &Rules) -> BrokenRules {
     // Headings have the names of a survey. What that leaves out as bookkeeping stays judged here.
     let exempt = application.exempt.clone();
     let mut recording = Recording::default();
@@ -525,6 +529,23 @@ mod tests {
                 Entry { part: Part::Table(String::new()), change, fields: fields(set), before: Vec::new() };
             let views = answers.map(|value| View::new(fields(value), Vec::new(), false));
             assert_eq!(lacks_update(&[entry], views.each_ref()), is_felt, "{set}");
+        }
+    }
+
+    #[test]
+    fn a_broken_rule_fails_unless_the_old_version_breaks_it_in_the_same_way() {
+        let broken = |evidence: Option<&str>| {
+            let own = evidence.map(|evidence| ("adds 1 row to notes".to_owned(), evidence.to_owned()));
+            BrokenRules::from([("POST /notes".to_owned(), own.into_iter().collect())])
+        };
+        let [none, two] = [Some("it adds 0"), Some("it adds 2")];
+        for (old, new, fails) in
+            [(None, none, true), (two, none, true), (none, none, false), (none, None, false)]
+        {
+            let judging = super::super::news::collect(async { newly_broken([&broken(old), &broken(new)]) });
+            let (findings, _) = futures_util::FutureExt::now_or_never(judging).unwrap();
+            let harms = Vec::from_iter(findings.iter().map(|one| one.harm));
+            assert_eq!(harms, Vec::from_iter(fails.then_some(Harm::RuleFails)), "{old:?} {new:?}");
         }
     }
 }

@@ -1,10 +1,9 @@
 //! Whether the versions, each alone, do the same. Then most stages that mix them can show nothing new.
 
 use super::references::{Book, main_slot};
-use super::rig::Rig;
 use super::script::Script;
 use super::traffic::Words;
-use super::{Answer, Kind, Update, Version};
+use super::{Answer, Change, Kind, Update, Version};
 
 /// What the first step of a rehearsal has shown.
 pub(super) struct Evidence<'a> {
@@ -20,14 +19,13 @@ pub(super) struct Evidence<'a> {
 
 impl Evidence<'_> {
     /// Whether their statements, rows, messages and answers are equal, as far as those repeat from run to run.
-    pub(super) fn shows_no_difference(&self, rig: &Rig) -> bool {
-        let difference = self.difference(rig);
+    pub(super) fn shows_no_difference(&self, change: &Change, has_migration: bool) -> bool {
+        let difference = self.difference(change, has_migration);
         difference.inspect(|why| tracing::info!("all stages are asked, since {why}")).is_none()
     }
 
-    fn difference(&self, rig: &Rig) -> Option<&'static str> {
+    fn difference(&self, change: &Change, has_migration: bool) -> Option<&'static str> {
         let Self { book, test, words: [old, new], answers } = self;
-        let change = &rig.change;
         let is_replaced_program = |unit: &super::Unit| {
             matches!(unit.kind, Kind::Server | Kind::Job)
                 && unit.update != Update::Push
@@ -52,7 +50,7 @@ impl Evidence<'_> {
             () if change.units.iter().any(|unit| unit.is_changed() && is_other(unit)) => {
                 "the change does more than replace the team's programs"
             }
-            () if !rig.migrating.is_empty() => "the new version writes to a database at its start",
+            () if has_migration => "the new version writes to a database at its start",
             () if answers.iter().any(|one| !one.findings.is_empty() || one.unjudged.is_some()) => {
                 "the upgrade has a finding, or isn't judged"
             }

@@ -249,6 +249,26 @@ fn row_users(script: &Script, table: &str) -> Vec<String> {
     BTreeSet::from_iter(users.map(|index| script.name(index))).into_iter().collect()
 }
 
+impl Scan {
+    /// A sentence for each of its locks that blocks requests. Empty if its table is small in production.
+    fn blocked(&self, script: &Script, has_dump: bool, small: &BTreeSet<String>) -> Vec<String> {
+        let blocked = |(locked, mode): (&String, &String)| {
+            let users = if mode == ROWS {
+                row_users(script, locked)
+            } else {
+                script.users_of(locked, mode != EXCLUSIVE)
+            };
+            (!users.is_empty()).then(|| format!("its {mode} on {locked} blocks {}", users.join(", ")))
+        };
+        // A table that requests only read is taken for a short list, unless the team's dump has it.
+        let is_large = script.fills(&self.table) || !script.users_of(&self.table, !has_dump).is_empty();
+        if !is_large || small.contains(&self.table) {
+            return Vec::new();
+        }
+        self.locks.iter().filter_map(blocked).collect()
+    }
+}
+
 impl Migration<'_> {
     fn store(&self, statement: &Statement) -> Option<Store> {
         let rig = &self.examiner.rig;
@@ -317,23 +337,11 @@ impl Migration<'_> {
         Ok(None)
     }
 
-    fn blocked_by(&self, Scan { table, is_rewrite, locks }: &Scan, statement: &Statement) -> Option<Finding> {
-        let script = &self.origin.book.script;
-        let blocked = |(locked, mode): (&String, &String)| {
-            let users = if mode == ROWS {
-                row_users(script, locked)
-            } else {
-                script.users_of(locked, mode != EXCLUSIVE)
-            };
-            (!users.is_empty()).then(|| format!("its {mode} on {locked} blocks {}", users.join(", ")))
-        };
-        let wrong = Vec::from_iter(locks.iter().filter_map(blocked));
-        let when = format!("while it {} {table}", if *is_rewrite { "rewrites" } else { "scans" });
+    fn blocked_by(&self, scan: &Scan, statement: &Statement) -> Option<Finding> {
+        let wrong = scan.blocked(&self.origin.book.script, self.examiner.rig.change.has_dump, self.small);
+        let when = format!("while it {} {}", if scan.is_rewrite { "rewrites" } else { "scans" }, scan.table);
         let clues = Clues { statement: Some(statement.text()), ..Clues::default() };
-        // A table that requests only read is taken for a short list, unless the team's dump has it.
-        let is_large =
-            script.fills(table) || !script.users_of(table, !self.examiner.rig.change.has_dump).is_empty();
-        (!wrong.is_empty() && is_large && !self.small.contains(table))
+        (!wrong.is_empty())
             .then(|| Finding { clues, ..self.finding(Harm::Blocks, when, self.is_beside_old_code, wrong) })
     }
 
@@ -390,5 +398,63 @@ impl Migration<'_> {
             }
         }
         Ok(None)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::script;
+    use super::*;
+    use serde_json::json;
+
+    const SHARED: &str = "ShareLock";
+
+    /// The requests that wait while a migration scans `table`, and has this `mode` on the table `locked`.
+    fn waiting(table: &str, (locked, mode): (&str, &str), has_dump: bool, small: &[&str]) -> String {
+        let script = script(
+            "GET /notes; read notes; 200; PUT /notes/1; set notes 1 state=done; 204
+            GET /lands; read lands; 200; POST /like; set likes 1 note=1; 201",
+        );
+        let locks = [(locked.to_owned(), mode.to_owned())].into();
+        let scan = Scan { table: table.to_owned(), is_rewrite: false, locks };
+        let all = scan.blocked(&script, has_dump, &small.iter().map(ToString::to_string).collect());
+        all.iter().map(|sentence| sentence.split_once(" blocks ").unwrap().1).collect()
+    }
+
+    #[test]
+    fn a_scan_blocks_the_requests_that_need_what_it_has_locked() {
+        for (lock, expected) in [
+            (("notes", EXCLUSIVE), "GET /notes, POST /notes, PUT /notes/*"),
+            (("notes", SHARED), "POST /notes, PUT /notes/*"),
+            (("notes", ROWS), "PUT /notes/*"),
+            (("likes", ROWS), ""),
+            (("lands", EXCLUSIVE), "GET /lands"),
+            (("lands", SHARED), ""),
+            (("tags", EXCLUSIVE), ""),
+        ] {
+            assert_eq!(waiting("notes", lock, false, &[]), expected, "{lock:?}");
+        }
+    }
+
+    #[test]
+    fn a_table_that_stays_small_may_be_scanned_and_without_a_dump_so_may_one_that_is_only_read() {
+        let of = |table, has_dump, small| waiting(table, (table, EXCLUSIVE), has_dump, small);
+        assert_eq!([of("lands", false, &[]), of("lands", true, &[])], ["", "GET /lands"]);
+        assert_eq!([of("likes", false, &["likes"]), of("likes", false, &[])], ["", "POST /like"]);
+    }
+
+    #[test]
+    fn a_backfill_has_batches_by_a_limit_a_list_or_a_range_of_keys() {
+        for (scan, expected) in [
+            (json!({"Node Type": "Seq Scan"}), false),
+            (json!({"Node Type": "Seq Scan", "Filter": "(price > 0)"}), false),
+            (json!({"Node Type": "Index Scan", "Index Cond": "(email IS NULL)"}), false),
+            (json!({"Node Type": "Nested Loop", "Plans": [{"Node Type": "Limit"}]}), true),
+            (json!({"Node Type": "Index Scan", "Index Cond": "(id = ANY ('{1,2}'))"}), true),
+            (json!({"Node Type": "Index Scan", "Index Cond": "(id <= 1000)"}), true),
+            (json!({"Node Type": "Seq Scan", "Filter": "((id >= 1) AND (id < 1000))"}), true),
+        ] {
+            assert_eq!(is_batch(&json!({"Node Type": "ModifyTable", "Plans": [scan]})), expected, "{scan}");
+        }
     }
 }

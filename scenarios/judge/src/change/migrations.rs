@@ -10,7 +10,8 @@ use super::rig::Down;
 use super::statements::Statement;
 use super::trials::{Act, Trials};
 use super::{
-    Answer, Clues, Finding, Harm, Kind, Question, Stage, StageKind, Unit, Version, past, tables, tell,
+    Answer, Change, Clues, Finding, Harm, Kind, Question, Stage, StageKind, Unit, Update, Version, past,
+    tables, tell,
 };
 use crate::observe::step::{self, Step};
 use crate::observe::wire::Moment;
@@ -74,11 +75,6 @@ async fn examine(
     let (change, mut done) = (trials.change, Vec::new());
     for unit in trials.steps().concat() {
         let own = &change.units[unit];
-        let serves = |other: &Unit| {
-            let is_stopped = change.may_stop_first() || other.step == own.step && !other.is_rolling();
-            other.kind == Kind::Server && (!other.is_changed() || other.step < own.step || !is_stopped)
-        };
-        let is_beside_old_code = change.units.iter().any(serves);
         // Nothing runs beside it that it doesn't need, so all commits are its own.
         let others = change.steps(|other| other.kind >= Kind::Server).concat().into_iter();
         let mut prelude =
@@ -101,7 +97,7 @@ async fn examine(
                 unit,
                 small,
                 prelude,
-                is_beside_old_code,
+                is_beside_old_code: is_beside_old_code(change, own),
                 usual: Places::default(),
                 volatile: None,
                 is_prepared: false,
@@ -111,6 +107,32 @@ async fn examine(
         }
         done.extend((migrates || own.kind <= Kind::Job).then_some(unit));
     }
+}
+
+/// Whether any server runs while `own` migrates.
+fn is_beside_old_code(change: &Change, own: &Unit) -> bool {
+    change.units.iter().any(|other| {
+        let is_stopped = change.may_stop_first() || other.step == own.step && !other.is_rolling();
+        other.kind == Kind::Server && (!other.is_changed() || other.step < own.step || !is_stopped)
+    })
+}
+
+/// Whether the rollout starts several replicas of `unit` at once.
+fn starts_several(unit: &Unit) -> bool {
+    match unit.update {
+        Update::Rolling { first, .. } => first.min(unit.groups[&Version::New].replicas) > 1,
+        _ => unit.groups[&Version::New].replicas > 1,
+    }
+}
+
+/// The `commits` after which a migration is killed, with their indices, and the number of further ones that `--all` adds.
+fn kills(commits: &[Step], is_thorough: bool) -> (Vec<(usize, &Step)>, usize) {
+    let takes_all = is_thorough || commits.len() <= USUAL.commits;
+    let mut hits = Hits::new(if takes_all { WHOLE } else { USUAL });
+    let is_first_of_sqlite = |(at, step): &(usize, &Step)| *at == 0 && step.kind == step::Kind::Disk;
+    let distinct =
+        Vec::from_iter(commits.iter().enumerate().filter(|one| !is_first_of_sqlite(one) && hits.add(one.1)));
+    (distinct, hits.spared.values().filter(|is_commit| **is_commit).count())
 }
 
 /// Whether a commit is complete when `step` is held at this `moment`. SQLite shows only that the next write begins.
@@ -228,13 +250,8 @@ impl Migration<'_> {
     async fn ask_about_kills(&mut self, commits: &[Step]) {
         let name = self.name();
         let killed = |words: &str| killed(&name, words);
-        let takes_all = self.examiner.rig.change.is_thorough || commits.len() <= USUAL.commits;
-        let mut hits = Hits::new(if takes_all { WHOLE } else { USUAL });
-        let is_first_of_sqlite = |(at, step): &(usize, &Step)| *at == 0 && step.kind == step::Kind::Disk;
-        let distinct = Vec::from_iter(
-            commits.iter().enumerate().filter(|one| !is_first_of_sqlite(one) && hits.add(one.1)),
-        );
-        if let left @ 1.. = hits.spared.values().filter(|is_commit| **is_commit).count() {
+        let (distinct, left) = kills(commits, self.examiner.rig.change.is_thorough);
+        if left > 0 {
             let left = sim::text::counted(left, "later commit");
             self.answer(killed("its later commits"), Err(format!("`--all` kills it after {left} too")));
         }
@@ -276,11 +293,7 @@ impl Migration<'_> {
 
     async fn at_once(&mut self) -> Result<Option<Finding>, String> {
         self.prepare().await?;
-        let unit = &self.examiner.rig.change.units[self.unit];
-        let is_reached = match unit.update {
-            super::Update::Rolling { first, .. } => first.min(unit.groups[&Version::New].replicas) > 1,
-            _ => unit.groups[&Version::New].replicas > 1,
-        };
+        let is_reached = starts_several(&self.examiner.rig.change.units[self.unit]);
         let when = "if two replicas start at once".to_owned();
         if let Err(down) = self.run(2, None).await {
             if is_reached {
@@ -322,5 +335,52 @@ impl Migration<'_> {
         };
         let places = &self.usual.differing(&got) - &self.volatile.clone().unwrap_or_default();
         Ok(Some(Vec::from_iter(places.iter().take(3).map(words))).filter(|wrong| !wrong.is_empty()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::{ROLLING, job, server, sql};
+    use super::*;
+
+    #[test]
+    fn without_all_a_migration_is_killed_after_at_most_eight_distinct_commits() {
+        let killed = |tables: &str, is_thorough| {
+            let commit = |table: char| sql(decode::Verb::Write, "UPDATE", &table.to_string());
+            let commits = Vec::from_iter(tables.chars().map(commit));
+            let (chosen, left) = kills(&commits, is_thorough);
+            (String::from_iter(chosen.iter().map(|(at, _)| &tables[*at..=*at])), left)
+        };
+        for (tables, is_thorough, expected, left) in [
+            ("aab", false, "aab", 0),
+            ("aaaaaaaaab", false, "ab", 0),
+            ("abcdefghij", false, "abcdefgh", 2),
+            ("aabcdefghij", true, "aabcdefghij", 0),
+        ] {
+            assert_eq!(killed(tables, is_thorough), (expected.to_owned(), left));
+        }
+    }
+
+    #[test]
+    fn two_replicas_migrate_at_once_only_if_the_rollout_starts_two() {
+        let surge = Update::Rolling { first: 2, unavailable: 0 };
+        let all = [(Update::Recreate, 1), (Update::Recreate, 2), (ROLLING, 3), (surge, 3), (surge, 1)];
+        let found = all.map(|(update, replicas)| starts_several(&server("web", update, replicas)));
+        assert_eq!(found, [false, true, false, true, false]);
+    }
+
+    #[test]
+    fn old_code_serves_during_a_migration_unless_the_rollout_has_stopped_it() {
+        for (update, step, stops_first, expected) in [
+            (Update::Recreate, 1, true, false),
+            (Update::Recreate, 1, false, true),
+            (Update::Recreate, 0, false, false),
+            (ROLLING, 0, false, true),
+            (Update::Never, 1, true, true),
+        ] {
+            let units = vec![job("migrate"), Unit { step, ..server("web", update, 1) }];
+            let change = Change { units, stops_first, ..Change::default() };
+            assert_eq!(is_beside_old_code(&change, &change.units[0]), expected, "{change:?}");
+        }
     }
 }

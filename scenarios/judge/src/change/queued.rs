@@ -99,3 +99,25 @@ impl Script {
             .then(|| format!("the new version gets no queued jobs of {}, {why}", names.join(" and ")))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::script;
+
+    #[test]
+    fn workers_stop_only_between_requests_that_need_a_jobs_result_and_a_note_names_the_other_jobs() {
+        let recording = |code: &str| {
+            script(&format!(
+                r#"POST /signup; 202; job set users 1 code=Zx81Kq02Lm93
+                POST /confirm {{"code": "{code}"}}; 204
+                POST /like; 202; job set likes 1 note=1
+                POST /tag; 202; job set tags 1 note=1"#
+            ))
+        };
+        assert_eq!(recording("Tk11aa22bb33").queued(), None);
+        let (script, from_confirmation) = (recording("Zx81Kq02Lm93"), 3..6);
+        assert_eq!(script.queued(), Some(from_confirmation.clone()));
+        let note = script.note_of_unqueued(from_confirmation).unwrap();
+        assert!(note.contains("no queued jobs of POST /signup, since"), "{note}");
+    }
+}

@@ -90,7 +90,7 @@ impl Statements {
                     let (database, is_joined) = (link.database.clone(), number < count);
                     let statement =
                         Statement { stream, caller, callee, database, call, at_ns, is_joined, reply: None };
-                    if statement.locks_session() {
+                    if locks_session(&statement.call) {
                         self.session_locks.entry(caller).or_insert_with(|| statement.text());
                     }
                     link.open.insert(statement.call.number, statement);
@@ -127,11 +127,11 @@ impl Statements {
     }
 }
 
-impl Statement {
-    fn locks_session(&self) -> bool {
-        !self.call.in_transaction && self.call.shape.to_lowercase().contains("_advisory_lock")
-    }
+fn locks_session(call: &Call) -> bool {
+    !call.in_transaction && call.shape.to_lowercase().contains("_advisory_lock")
+}
 
+impl Statement {
     pub(super) fn error(&self) -> Option<&str> {
         self.reply.as_ref().filter(|reply| !reply.is_ok).map(|reply| reply.text.as_str())
     }
@@ -140,5 +140,24 @@ impl Statement {
     pub(super) fn text(&self) -> String {
         let lines = self.call.text.lines().filter(|line| !line.trim_start().starts_with("--"));
         crate::fields::cut(&Vec::from_iter(lines.flat_map(str::split_whitespace)).join(" "), 300)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::call;
+    use super::*;
+
+    #[test]
+    fn only_an_advisory_lock_outside_a_transaction_belongs_to_the_session() {
+        for (function, in_transaction, expected) in [
+            ("pg_advisory_lock", false, true),
+            ("pg_try_advisory_lock", false, true),
+            ("pg_advisory_lock", true, false),
+            ("pg_advisory_xact_lock", false, false),
+        ] {
+            let call = Call { in_transaction, ..call(decode::Verb::Other, "SELECT", function) };
+            assert_eq!(locks_session(&call), expected, "{function} {in_transaction}");
+        }
     }
 }

@@ -141,7 +141,7 @@ pub(super) fn admitted(script: &Script, [old, new]: [&[Attempt]; 2]) -> Vec<Find
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::book;
+    use super::super::tests::{book, script};
     use super::*;
 
     #[test]
@@ -165,6 +165,41 @@ mod tests {
         ] {
             let case = format!("{old:?} {new:?}");
             assert_eq!(admitted(&script, [&[old], &[new]]).first().map(|one| one.harm), expected, "{case}");
+        }
+    }
+
+    /// The index of a transcript's first own request.
+    const FIRST: usize = 2;
+
+    #[test]
+    fn strangers_send_the_first_request_of_each_operation_that_works_with_a_login() {
+        for (transcript, expected) in [
+            ("GET /a; sends cookie: id=ann; 200; GET /a; sends cookie: id=bob; 200", &[0][..]),
+            ("GET /a; sends cookie: id=ann; 403; GET /a; sends cookie: id=bob; 200", &[1]),
+            ("GET /a; sends authorization: Bearer ann; 200; GET /b; sends x-api-key: ann; 200", &[0, 1]),
+            ("GET /a; 200; GET /b; sends accept: text/html; 200", &[]),
+            (r#"POST /a {"password": "horse7391"}; sends cookie: id=ann; 204"#, &[]),
+            ("POST /a csrf_token=Tk11aa22bb33; sends cookie: id=ann; 204", &[]),
+        ] {
+            let chosen = Vec::from_iter(guarded(&script(transcript)).into_iter().map(|index| index - FIRST));
+            assert_eq!(chosen, expected, "{transcript}");
+        }
+    }
+
+    #[test]
+    fn a_request_is_also_sent_with_the_logins_of_the_two_latest_other_users() {
+        for (earlier, expected) in [
+            (&[("bob", 200), ("cy", 200), ("dee", 200)][..], &["dee", "cy"][..]),
+            (&[("bob", 200), ("cy", 200), ("cy", 200), ("ann", 200)], &["cy", "bob"]),
+            (&[("bob", 403), ("cy", 401)], &["bob"]),
+            (&[], &[]),
+        ] {
+            let read =
+                |(user, status): &(&str, u16)| format!("GET /a; sends authorization: {user}; {status}\n");
+            let script =
+                script(&String::from_iter(earlier.iter().chain(&[("ann", 200), ("eve", 200)]).map(read)));
+            let logins = other_logins(&script, &Pass::default(), FIRST + earlier.len());
+            assert_eq!(Vec::from_iter(logins.iter().map(|(_, headers)| &headers[0].1)), expected);
         }
     }
 }

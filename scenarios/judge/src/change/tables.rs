@@ -124,12 +124,17 @@ pub(super) fn columns(application: &Application, snapshot: &Snapshot) -> Places 
 /// The tables that stay small, such as counters: repeated writes have only changed their rows, which have no text of any request.
 pub(super) async fn small(application: &Application, script: &Script) -> Option<BTreeSet<String>> {
     let before = &script.exchanges[..script.cuts.full].last()?.after;
+    Some(small_in([before, &read(application).await.ok()?], script))
+}
+
+/// The same, by the tables `before` and `after` those writes.
+fn small_in([before, after]: [&Snapshot; 2], script: &Script) -> BTreeSet<String> {
     let sent = script.exchanges.iter().flat_map(|exchange| vary::values(&exchange.request));
     let texts =
         sent.filter(|(place, value)| !matches!(place, Place::Segment(_)) && value.parse::<f64>().is_err());
     let (texts, mut small) = (BTreeSet::from_iter(texts.map(|(_, value)| value)), BTreeSet::new());
-    for (name, table) in read(application).await.ok()? {
-        let Some(earlier) = before.get(&name).filter(|earlier| earlier.rows.keys().eq(table.rows.keys()))
+    for (name, table) in after {
+        let Some(earlier) = before.get(name).filter(|earlier| earlier.rows.keys().eq(table.rows.keys()))
         else {
             continue;
         };
@@ -147,7 +152,7 @@ pub(super) async fn small(application: &Application, script: &Script) -> Option<
                 .then(|| table.object.clone()),
         );
     }
-    Some(small)
+    small
 }
 
 /// The [`columns`], and the schemas of the database servers.
@@ -169,4 +174,27 @@ pub(super) async fn all(application: &Application) -> Result<Places, String> {
         }
     }
     Ok(places)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::tests::script;
+    use super::*;
+
+    #[test]
+    fn a_table_stays_small_if_writes_only_update_its_rows_which_have_no_ids_and_no_sent_text() {
+        for (first, repeat, is_small) in [
+            ("all count=1", "all count=2", true),
+            ("all count=1", "more count=1", false),
+            ("all count=1", "all count=1", false),
+            ("7 count=1", "7 count=2", false),
+            ("all count=1 of=Green_tea", "all count=2", false),
+        ] {
+            let once = format!("POST /like; set likes {first}; 201");
+            let [once, twice] =
+                [script(&once), script(&format!("{once}; POST /like; set likes {repeat}; 201"))];
+            let tables = [&once, &twice].map(|one| &*one.exchanges.last().unwrap().after);
+            assert_eq!(small_in(tables, &once).contains("likes"), is_small, "{first}, then {repeat}");
+        }
+    }
 }

@@ -11,8 +11,10 @@
 //! | `read TABLE`, `set TABLE KEY COLUMN=VALUE…`, `delete TABLE KEY` | statements; `_` in a value is a space |
 //! | `mail ADDRESS TEXT`, `call ROUTE FIELD=VALUE…` | a mail, and a writing call |
 //! | `job-error TEXT`, `assertion-fails` | its job fails, or the smoke test does |
+//! | `job STATEMENT` | its job sends that statement |
 //! | `rollout` | the later writes are those of a migration |
 
+mod agenda;
 mod grades;
 mod new_version;
 mod stages;
@@ -27,7 +29,8 @@ use super::references::{Book, main_slot};
 use super::script::Script;
 use super::tables::Rows;
 use super::verdict::Verdict;
-use super::{Change, Finding, REVISION, Requirement, Stage, StageKind, Unit, Update, acceptance};
+use super::versions::unaccepted;
+use super::{Change, Finding, Group, Kind, REVISION, Requirement, Stage, StageKind, Unit, Update, Version};
 use crate::observe::exchange::{Exchange, Label};
 use crate::observe::jobs::FailedJob;
 use crate::observe::recording::Recording;
@@ -68,9 +71,9 @@ fn header(text: &str) -> (String, String) {
     (name.to_owned(), value.to_owned())
 }
 
-fn sql(verb: Verb, action: &str, table: &str) -> Step {
+pub(super) fn call(verb: Verb, action: &str, table: &str) -> Call {
     let shape = format!("{} {table}", action.to_lowercase());
-    let call = Call {
+    Call {
         number: 0,
         protocol: Protocol::Postgres,
         verb,
@@ -81,8 +84,11 @@ fn sql(verb: Verb, action: &str, table: &str) -> Step {
         in_transaction: false,
         key: None,
         http: None,
-    };
-    Step::of(&call, "web", "db", 0)
+    }
+}
+
+pub(super) fn sql(verb: Verb, action: &str, table: &str) -> Step {
+    Step::of(&call(verb, action, table), "web", "db", 0)
 }
 
 fn outgoing(name: String, fields: Fields) -> Entry {
@@ -205,6 +211,10 @@ impl Run {
                 self.last().calls.push(outgoing("mail to smtp".to_owned(), envelope));
             }
             "call" => self.last().calls.push(outgoing(format!("POST {name} to bank"), fields(values))),
+            "job" => {
+                self.read(rest);
+                self.last().path.last_mut().unwrap().is_background = true;
+            }
             "job-error" => {
                 self.last().failed_jobs.push(FailedJob { role: "worker".to_owned(), error: rest.to_owned() });
             }
@@ -267,8 +277,22 @@ impl Run {
     }
 }
 
+pub(super) const ROLLING: Update = Update::Rolling { first: 1, unavailable: 0 };
+
+/// A server that both versions have.
+pub(super) fn server(name: &str, update: Update, replicas: u32) -> Unit {
+    let groups =
+        [Version::Old, Version::New].map(|version| (version, Group { replicas, ..Group::default() }));
+    Unit { name: name.to_owned(), groups: groups.into(), update, ..Unit::default() }
+}
+
+/// A one-off service that has changed.
+pub(super) fn job(name: &str) -> Unit {
+    Unit { kind: Kind::Job, ..server(name, Update::Recreate, 1) }
+}
+
 /// The change of one server, which is replaced in this way.
-fn change(update: Update, required: &[Requirement]) -> Change {
+pub(super) fn change(update: Update, required: &[Requirement]) -> Change {
     let units = vec![Unit { name: "web".to_owned(), update, ..Unit::default() }];
     Change { revision: REVISION, units, required: required.iter().copied().collect(), ..Change::default() }
 }
@@ -281,9 +305,14 @@ fn reached(kind: StageKind) -> Stage {
     Stage::new(kind, "in this stage", true)
 }
 
+/// The old version's recording.
+pub(super) fn script(transcript: &str) -> Script {
+    Run::of(transcript, OLD, 0).script()
+}
+
 /// The old version's recording, with the references of both versions.
 pub(super) fn book(transcript: &str) -> Book {
-    let script = Rc::new(Run::of(transcript, OLD, 0).script());
+    let script = Rc::new(script(transcript));
     let mut book = Book::new(script.clone(), Run::of(transcript, OLD, 1).pass(&script, None));
     let finished = reached(StageKind::Finished);
     book.new = Some([2, 3].map(|number| Run::of(transcript, NEW, number).pass(&script, Some(&finished))));
@@ -302,11 +331,9 @@ pub(super) fn of_new_version(book: &Book, transcript: &str) -> Vec<Finding> {
     let failed = failures.iter().map(|one| one.subject.clone()).collect();
     let (alone, test) = (Alone::new(book), Run::of(transcript, NEW, 4).script());
     let (of_test, _) = collect(async { alone.of_test(&test, None, &failed) }).now_or_never().unwrap();
-    let mut found = [alone.of_writes(&test), of_test, alone.of_outcomes()].concat();
-    if found.iter().chain(&failures).all(|one| one.harm >= super::Harm::Link) {
-        found.extend(alone.of_rest(&found, |text| text.replace("web+new-", "web-")));
-    }
-    acceptance::fingerprint_together(&mut found, &book.script.sent);
+    let found = [alone.of_writes(&test), of_test, alone.of_outcomes()].concat();
+    let rest = alone.of_rest(&found, |text| text.replace("web+new-", "web-"));
+    let found = unaccepted([found, rest], &failures, &book.script.sent, |_| {});
     [failures, judged(book, &upgrade), found].concat()
 }
 

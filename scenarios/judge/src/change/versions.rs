@@ -20,7 +20,7 @@ use crate::observe::{Failure, Shell};
 use crate::settings;
 use Version::{New, Old};
 use catalogue::Kind as QuestionKind;
-use invariants::outcomes::versions::{Tables, compare_dump};
+use invariants::outcomes::versions::{Sent, Tables, compare_dump};
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -200,29 +200,34 @@ pub(super) async fn references(
     }
     found.extend(new.of_outcomes());
     found.extend(strangers::admitted(&book.script, [&book.strangers, &attempts]));
-    let found = unaccepted(examiner, &new, found, &answer);
+    let rest = new.of_rest(&found, |text| examiner.rig.traffic.borrow().with_old_hosts(text));
+    let drop_accepted = |all: &mut Vec<Finding>| examiner.drop_accepted(all, |one| one);
+    let found = unaccepted([found, rest], &answer.findings, &book.script.sent, drop_accepted);
     book.known.extend(found.iter().chain(&answer.findings).filter(|one| one.harm < Harm::Link).cloned());
     add_causes(&mut answer, found);
     book.is_alike = script.is_some_and(|test| {
         Evidence { book, test: &test, words: [&book.words, &words], answers: [&answer, &of_install] }
-            .shows_no_difference(&examiner.rig)
+            .shows_no_difference(&change, !examiner.rig.migrating.is_empty())
     });
     examiner.answer(answer);
     examiner.answer(of_install);
     new_book
 }
 
-/// What the team hasn't accepted of all that is `found` in the `new` version alone. If none of that fails, nor the `upgrade`,
-/// each other value counts too.
-fn unaccepted(examiner: &Examiner, new: &Alone, found: Vec<Finding>, upgrade: &Answer) -> Vec<Finding> {
-    let mut rest = new.of_rest(&found, |text| examiner.rig.traffic.borrow().with_old_hosts(text));
-    let mut all = found;
-    fingerprint_together(&mut all, &new.book.script.sent);
-    examiner.drop_accepted(&mut all, |one| one);
+/// What the team hasn't accepted of `all` that is found in the new version alone. If none of that fails, nor the `upgrade`,
+/// the `rest` of the values that differ count too.
+pub(super) fn unaccepted(
+    [mut all, mut rest]: [Vec<Finding>; 2],
+    upgrade: &[Finding],
+    sent: &Sent,
+    drop_accepted: impl Fn(&mut Vec<Finding>),
+) -> Vec<Finding> {
+    fingerprint_together(&mut all, sent);
+    drop_accepted(&mut all);
     // One mistake changes many values.
-    if all.iter().chain(&upgrade.findings).all(|one| one.harm >= Harm::Link) {
-        fingerprint_together(&mut rest, &new.book.script.sent);
-        examiner.drop_accepted(&mut rest, |one| one);
+    if all.iter().chain(upgrade).all(|one| one.harm >= Harm::Link) {
+        fingerprint_together(&mut rest, sent);
+        drop_accepted(&mut rest);
         let has_failure = rest.iter().any(|one| one.harm < Harm::Link);
         all.extend(rest.into_iter().filter(|one| one.harm < Harm::Link || !has_failure));
     }

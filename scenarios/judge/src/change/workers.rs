@@ -40,3 +40,17 @@ impl Workers {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_server_is_paused_after_five_failures_in_a_row_and_gets_three_more_tries() {
+        let before = |lost| Workers { lost, lost_before_pause: None };
+        assert_eq!([4, 5].map(|lost| before(lost).keep_failing(1)), [false, true]);
+        assert!(!before(99).are_given_up());
+        let after = |lost| Workers { lost, lost_before_pause: Some(5) };
+        assert_eq!([7, 8].map(|lost| after(lost).are_given_up()), [false, true]);
+    }
+}

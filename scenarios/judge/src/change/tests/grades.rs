@@ -3,8 +3,6 @@
 use super::super::{AcceptLines, Harm};
 use super::*;
 
-const ROLLING: Update = Update::Rolling { first: 1, unavailable: 0 };
-
 fn finding(harm: Harm, kind: StageKind, is_reached: bool) -> Finding {
     Finding::new(harm, "GET /".to_owned(), Stage::new(kind, "", is_reached), vec!["it differs".to_owned()])
 }

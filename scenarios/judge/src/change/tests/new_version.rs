@@ -376,3 +376,40 @@ fn a_row_that_the_old_version_changes_in_only_some_runs_may_stay_as_it_is() {
         assert_eq!(verdict(&of_new_version(&book, transcript), &compose()), expected);
     }
 }
+
+#[test]
+fn the_warning_about_another_value_waits_until_nothing_fails() {
+    let other = r#"GET /note; read notes; 200 {"title": "Green tea", "hint": "«Saved|Done»"}"#;
+    for (beside, warns) in [
+        ("GET /about; 200", true),
+        ("POST /reports; «422|202»", true),
+        ("GET /about; «200|500»", false),
+        ("POST /pay; 202; «call /charges|»", false),
+    ] {
+        let transcript = format!("{other}; {beside}");
+        let findings = of_new_version(&book(&transcript), &transcript);
+        assert_eq!(findings.iter().any(|one| one.subject == "GET /note"), warns, "{beside}");
+    }
+}
+
+#[test]
+fn another_flag_fails_at_the_top_of_an_answer_and_in_a_users_row() {
+    assert_alone(&[
+        (r#"GET /state; read notes; 200 {"locked": «false|true»}"#, "fails: differs"),
+        (r#"GET /state; read notes; 200 {"page": {"locked": «false|true»}}"#, "warns: other-result"),
+        (r#"POST /tags {"name": "Drinks"}; set tags 1 name=Drinks public=«f|t»; 201"#, "fails: differs"),
+    ]);
+}
+
+#[test]
+fn refusals_may_get_other_bodies_and_rows_without_a_sent_value_other_values() {
+    assert_alone(&[
+        (r#"GET /note; read notes; 404 {"error": "«unknown|missing»"}"#, "passes"),
+        (r#"GET /note; read notes; 200 {"error": "«unknown|missing»"}"#, "warns: other-result"),
+        ("POST /visit; set sessions 1 agent=«curl|wget»; 201", "passes"),
+        (
+            r#"POST /visit {"by": "Annabel"}; set sessions 1 by=Annabel agent=«curl|wget»; 201"#,
+            "warns: other-result",
+        ),
+    ]);
+}

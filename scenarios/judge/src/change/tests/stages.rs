@@ -122,7 +122,7 @@ fn a_new_login_comes_with_the_pages_whose_tokens_its_forms_send() {
         GET /edit; sends cookie: id=Zx81Kq02Lm93; 200 <input value="Tk44cc55dd66">
         GET /account; sends cookie: id=Zx81Kq02Lm93; 200
         POST /edit {"form": "Tk44cc55dd66"}; sends cookie: id=Zx81Kq02Lm93; set tags 1 name=a; 204"#;
-    let script = Run::of(session, OLD, 0).script();
+    let script = script(session);
     let [login_page, login, edit_page, account, edit] = [2, 3, 4, 5, 6];
     assert_eq!(script.login_for(edit, edit), [login_page, login, edit_page]);
     assert_eq!(script.login_for(account, edit), [login_page, login, edit_page]);
@@ -134,7 +134,7 @@ fn a_client_that_is_turned_away_repeats_its_login_unless_it_has_logged_out() {
     let session = r#"POST /login {"password": "horse7391"}; 204; header set-cookie: id=Zx81Kq02Lm93
         GET /account; sends cookie: id=Zx81Kq02Lm93; 200
         POST /logout; sends cookie: id=Zx81Kq02Lm93; 204"#;
-    let script = Run::of(session, OLD, 0).script();
+    let script = script(session);
     let [login, account, logout] = [2, 3, 4];
     assert_eq!(script.login_for(account, logout), [login]);
     assert!(script.login_for(account, logout + 1).is_empty());
