@@ -3,7 +3,7 @@
 use super::{Comparison, Description, compare};
 use crate::{Charts, Project, Selection};
 use anyhow::Result;
-use judge::change::{Condition, Objection, Version};
+use judge::change::{Condition, Objection, Update, Version};
 use scenarios::scenario::Scenario;
 use serde::Deserialize;
 use serde_json::Value;
@@ -226,4 +226,60 @@ fn an_unknown_field_is_refused_unless_the_deployed_manifests_have_one() {
     assert_eq!(compared([MANIFESTS, &edited(MANIFESTS, &["Notes", "Memos"])], "").unwrap().unvalidated, None);
     let fewer = edited(MANIFESTS, &["backoffLimit: 2", ""]);
     assert!(compared([MANIFESTS, &fewer], "").unwrap().unvalidated.is_some(), "the field may be required");
+}
+
+fn update_of(comparison: &Comparison, name: &str) -> Update {
+    comparison.change.units.iter().find(|unit| unit.name == name).unwrap().update
+}
+
+#[test]
+fn compose_stops_a_container_first_unless_the_team_or_its_update_config_says_otherwise() {
+    let rolling = |first, unavailable| Update::Rolling { first, unavailable };
+    for (config, rollout, expected) in [
+        ("", "", Update::Recreate),
+        ("", "rollout: rolling", rolling(1, 0)),
+        ("update_config: {order: start-first, parallelism: 2},", "", rolling(2, 0)),
+        ("update_config: {parallelism: 2},", "", rolling(2, 2)),
+        ("update_config: {order: start-first},", "rollout: downtime", Update::Recreate),
+    ] {
+        let old = format!(
+            "x-hogwash: {{{rollout}}}
+services: {{web: {{image: python, command: python3 a.py, ports: [80], deploy: {{{config} replicas: 3}}}}}}"
+        );
+        let got = compared([&old, &edited(&old, &["a.py", "b.py"])], "").unwrap();
+        assert_eq!(
+            (update_of(&got, "web"), got.change.stops_first),
+            (expected, expected == Update::Recreate),
+            "{old}"
+        );
+    }
+}
+
+#[test]
+fn a_one_off_service_runs_again_if_it_has_changed_or_a_store_is_replaced() {
+    let old = "services:
+  db: {image: 'postgres:15', environment: {POSTGRES_HOST_AUTH_METHOD: trust, TZ: UTC}}
+  migrate: {image: python, command: python3 migrate.py}
+  web: {image: python, command: python3 web.py, depends_on: {migrate: {condition: service_completed_successfully}}}";
+    for (edit, expected) in [
+        (["web.py", "app.py"], Update::Never),
+        (["migrate.py", "schema.py"], Update::Recreate),
+        (["UTC", "CET"], Update::Recreate),
+    ] {
+        let got = compared([old, &edited(old, &edit)], "").unwrap();
+        assert_eq!(update_of(&got, "migrate"), expected, "{edit:?}");
+    }
+}
+
+#[test]
+fn a_deployment_of_one_replica_rolls_and_its_liveness_probe_gets_at_most_half_an_hour() {
+    for (delay, expected) in [("60", 120), ("7200", 1800)] {
+        let old = edited(
+            MANIFESTS,
+            &["replicas: 2", "replicas: 1", "DelaySeconds: 60", &format!("DelaySeconds: {delay}")],
+        );
+        let got = compared([&old, &old], "# next").unwrap();
+        assert_eq!(update_of(&got, "web"), Update::Rolling { first: 1, unavailable: 0 });
+        assert_eq!(got.change.units[0].groups[&Version::New].liveness_seconds, expected);
+    }
 }

@@ -154,3 +154,27 @@ fn the_result_lists_used_and_spent_lines_and_marks_the_operation() {
     unused.staged.upgrade.answers[0].unjudged = Some("it can't be read".to_owned());
     assert!(lines(&unused, "Spent:").is_empty());
 }
+
+#[test]
+fn a_survey_gives_each_finding_to_its_question_and_a_bad_configuration_only_warns() {
+    let plan = crate::plan_of("nodes.web.run = 'true'");
+    let rollout = |is_rollout| Stage { is_rollout, ..stage(StageKind::Finished, true) };
+    for (kind, stage, fails) in [
+        (Kind::Upgrade, rollout(false), Some(true)),
+        (Kind::Upgrade, stage(StageKind::RolledBack, true), None),
+        (Kind::Rollback, stage(StageKind::RolledBack, true), Some(true)),
+        (Kind::Rollback, rollout(false), None),
+        (Kind::BadConfig, rollout(false), Some(false)),
+        // Its first replica never gets ready, which stops the rollout.
+        (Kind::BadConfig, rollout(true), None),
+    ] {
+        let (mut whole, case) = (passed(), format!("{kind:?} {stage:?}"));
+        let update = change::Update::Rolling { first: 1, unavailable: 0 };
+        whole.staged.change.units.push(change::Unit { name: "web".to_owned(), update, ..Default::default() });
+        let finding = Finding::new(Harm::Fails, "web".to_owned(), stage, vec!["it exits with 1".to_owned()]);
+        whole.staged.upgrade.answers[0].findings.push(finding);
+        let (mut answer, sources) = (Answer::default(), Sources { plan: &plan, added: &[], checkout: None });
+        whole.rehearsal().amend(&mut answer, kind, &whole.staged.change, &sources);
+        assert_eq!(answer.broken.first().map(|one| one.severity().fails()), fails, "{case}");
+    }
+}

@@ -277,7 +277,9 @@ impl Touch {
 
 #[cfg(test)]
 mod tests {
+    use super::super::tests::comparison;
     use super::*;
+    use import::change::ChangedFile;
 
     #[test]
     fn a_costly_question_keeps_no_cheaper_one_from_being_asked() {
@@ -345,5 +347,128 @@ mod tests {
                 "{roles}, {only}"
             );
         }
+    }
+
+    /// Both versions have `PUT /a` and `PUT /b`, which use the database `db`.
+    fn operations(is_synced: [bool; 2]) -> Operations {
+        let [old, new] = is_synced.map(|is_synced| {
+            let databases = ["db".to_owned()].into();
+            let footprint = judge::Footprint { databases, is_synced: Some(is_synced), ..Default::default() };
+            let mut study = Study::default();
+            study.footprints.extend(["PUT /a", "PUT /b"].map(|name| (name.to_owned(), footprint.clone())));
+            study
+        });
+        Operations::of(&old, &new)
+    }
+
+    /// One without an operation in its `id` is about the whole system.
+    fn experiment(id: &str) -> Question {
+        let operation = id.split_once(':').map(|(first, _)| first).filter(|first| first.contains(' '));
+        let topic = operation.map(|name| judge::Topic { operation: name.into(), what: String::new() });
+        Question::of_experiment(&judge::Experiment { id: id.into(), topic, ..Default::default() })
+    }
+
+    fn of_code() -> Touch {
+        Touch { operations: ["PUT /a".to_owned()].into(), ..Touch::default() }
+    }
+
+    fn of_service(role: &str) -> Touch {
+        Touch { roles: [role.to_owned()].into(), ..Touch::default() }
+    }
+
+    fn ids(all: &[Question]) -> Vec<&str> {
+        all.iter().map(|one| &*one.id).collect()
+    }
+
+    #[test]
+    fn traced_code_touches_its_own_operations_and_a_setting_touches_all_and_the_conditions() {
+        let all = ["sizes", "PUT /a:at-once", "PUT /b:at-once", "PUT /a:poison"];
+        let chosen = |touch: Touch| touch.experiments(all.map(experiment).into(), &operations([true; 2]));
+        assert_eq!(ids(&chosen(of_code())), ["PUT /a:at-once", "PUT /a:poison"]);
+        assert_eq!(BTreeSet::from_iter(ids(&chosen(of_service("web")))), all.into());
+    }
+
+    #[test]
+    fn the_race_of_a_changed_operation_comes_first_and_only_selects_a_family_or_one_question() {
+        let all = ["PUT /a:poison", "PUT /a:crash-before:web>db:INSERT a", "PUT /a:at-once", "PUT /b:twice"];
+        let [poison, crash, race, untouched] = all;
+        for (only, expected) in
+            [("worse", &[race, crash, poison][..]), ("races", &[race]), ("worse:PUT /b:twice", &[untouched])]
+        {
+            let touch = Touch { only: Selector::one(only), ..of_code() };
+            assert_eq!(ids(&touch.experiments(all.map(experiment).into(), &operations([true; 2]))), expected);
+        }
+    }
+
+    #[test]
+    fn only_a_changed_store_loses_power_under_load_and_traced_code_gets_no_load() {
+        let question = |kind, role: &str| Question {
+            roles: vec![role.into()],
+            ..Question::new(kind, &[role], String::new())
+        };
+        let all = [
+            question(Kind::PowerLoss, "db"),
+            question(Kind::Crash, "web"),
+            question(Kind::RollingRestart, "web"),
+        ];
+        let of_store = Touch { stores: ["db".to_owned()].into(), ..of_service("db") };
+        for (touch, expected) in [
+            (of_code(), &[][..]),
+            (of_service("web"), &["rolling-restart:web"]),
+            (of_store, &["power-loss:db", "rolling-restart:web"]),
+        ] {
+            let mut chosen = touch.under_load(all.to_vec(), &Operations::default());
+            chosen.retain(|one| touch.is_worth_a_load(one, &Operations::default()));
+            assert_eq!(ids(&chosen), expected);
+        }
+    }
+
+    #[test]
+    fn a_service_crashes_under_load_only_if_its_restart_policy_has_changed() {
+        let crash =
+            Question { roles: vec!["web".into()], ..Question::new(Kind::Crash, &["web"], String::new()) };
+        for (key, expected) in [("restart = 'never'", true), ("restart = 'docker', env = { A = 1 }", false)] {
+            let [old, new] = ["restart = 'docker'", key]
+                .map(|key| crate::plan_of(&format!("nodes.web = {{ run = 'true', {key} }}")));
+            let parts = Parts::of([&old, &new], &comparison(&new));
+            let touch = Touch { parts, ..of_service("web") };
+            assert_eq!(touch.is_worth_a_load(&crash, &Operations::default()), expected, "{key}");
+        }
+    }
+
+    #[test]
+    fn a_databases_power_loss_is_skipped_only_if_equal_versions_sync_alike() {
+        for (store, is_alike, is_synced, is_skipped) in [
+            ("db", true, true, true),
+            ("db", false, true, false),
+            ("db", true, false, false),
+            ("queue", true, true, false),
+        ] {
+            let id = format!("PUT /a:power-loss:web>{store}:INSERT a");
+            let question = Question { roles: vec![store.into()], ..experiment(&id) };
+            let touch = Touch { is_alike, ..of_code() };
+            assert_eq!(
+                touch.has_equal_outcome(&question, &operations([true, is_synced])),
+                is_skipped,
+                "{id}"
+            );
+        }
+    }
+
+    #[test]
+    fn stages_are_confined_to_requests_only_if_nothing_but_measured_code_differs() {
+        let plan =
+            |pool: u32| crate::plan_of(&format!("nodes.web = {{ run = 'true', env = {{ POOL = {pool} }} }}"));
+        let file = ChangedFile { service: "web".into(), path: None, old: None, new: None, library: None };
+        let comparison = Comparison { files: vec![file], ..comparison(&plan(5)) };
+        let is_confined = |pool, unknown: Option<&str>| {
+            let unknown = unknown.map(str::to_owned).into_iter().collect();
+            let reach = Reach { confinement: Some(Confinement::default()), unknown, ..Reach::default() };
+            confinement([&plan(5), &plan(pool)], &comparison, &reach).is_some()
+        };
+        assert_eq!(
+            [is_confined(5, None), is_confined(1, None), is_confined(5, Some("web"))],
+            [true, false, false]
+        );
     }
 }

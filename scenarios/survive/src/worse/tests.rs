@@ -5,7 +5,7 @@ use crate::answer::{Broken, Outcome, Served};
 use crate::story::Story;
 use invariants::effects::Damage;
 use invariants::outcomes::{Difference, Mismatch, Part, Reason};
-use judge::change::Change;
+use judge::change::{Change, Container, Group, Unit, Update};
 use judge::strain::{Strain, Tolerance};
 use judge::{Footprint, Study};
 
@@ -71,12 +71,14 @@ fn regression(old: Option<Answer>, new: Answer, operations: &Operations) -> Regr
     one
 }
 
-/// The answers that the result has for `all`.
-fn reported(mut all: Vec<Regression>, operations: &Operations) -> Vec<Answer> {
-    let plan = crate::plan_of("nodes.web.run = 'true'");
-    let comparison = Comparison {
+/// A change of the service `web`.
+pub(super) fn comparison(plan: &Plan) -> Comparison {
+    let containers = vec![Container { name: "web".to_owned(), ..Container::default() }];
+    let groups = [(judge::change::Version::New, Group { containers, ..Group::default() })].into();
+    let web = Unit { groups, update: Update::Recreate, ..Unit::default() };
+    Comparison {
         plan: plan.clone(),
-        change: Change::default(),
+        change: Change { units: vec![web], ..Change::default() },
         differences: vec!["web: the variable POOL".to_owned()],
         is_single: true,
         unapplied: Vec::new(),
@@ -86,7 +88,13 @@ fn reported(mut all: Vec<Regression>, operations: &Operations) -> Vec<Answer> {
         lines: Vec::new(),
         files: Vec::new(),
         sources: Vec::new(),
-    };
+    }
+}
+
+/// The answers that the result has for `all`.
+fn reported(mut all: Vec<Regression>, operations: &Operations) -> Vec<Answer> {
+    let plan = crate::plan_of("nodes.web.run = 'true'");
+    let comparison = comparison(&plan);
     let order = Order {
         plans: [&plan; 2],
         comparison: &comparison,
@@ -287,5 +295,38 @@ fn a_finding_names_the_guilty_setting_or_else_the_changed_code_that_its_requests
             Regression { culprit: Some(culprit), ..regression(Some(served(0)), lost_row(), &unchanged()) };
         let answers = reported(vec![one], &unchanged());
         assert_eq!(answers[0].broken[0].story.as_ref().unwrap().change.last().unwrap(), expected);
+    }
+}
+
+#[test]
+fn recovery_is_not_judged_if_an_answer_takes_five_seconds_without_a_fault() {
+    let is_slow = |milliseconds: u64| {
+        let new = Footprint { took_ns: milliseconds * MILLISECOND_NS, ..Footprint::default() };
+        operations(Footprint::default(), new).outlast_users()
+    };
+    assert_eq!([4900, 5000].map(is_slow), [false, true]);
+    for (answer, is_excused, is_left) in
+        [(Answer { is_back_in_time: false, ..failed() }, true, false), (lost_row(), false, true)]
+    {
+        let mut harms = Harms::of(&answer, &unchanged());
+        assert_eq!((harms.excuse_slowness(), !harms.is_empty()), (is_excused, is_left));
+    }
+}
+
+#[test]
+fn skipped_unjudged_and_interrupted_questions_never_count_as_passed() {
+    use tally::Verdict::{No, NotKnown, Yes};
+    let asked = || Tally { asked: vec!["down:prices".to_owned()], ..Tally::default() };
+    let failure = reported(vec![regression(Some(served(0)), lost_row(), &unchanged())], &unchanged());
+    for (mut tally, answers, expected, words) in [
+        (asked(), &[][..], No, "not in 1 question"),
+        (Tally { left: 2, skipped: 2, ..Tally::default() }, &[], NotKnown, "not known; 2 skipped"),
+        (Tally { not_judged: 1, ..asked() }, &[], NotKnown, "not known; 1 not judged"),
+        (asked().cut_short(LATE), &[], NotKnown, "not known: the time limit"),
+        (asked().cut_short(LATE), &failure, Yes, "yes, after 1 question"),
+    ] {
+        tally.note(answers);
+        assert_eq!((tally.answer, tally.is_open()), (expected, expected == NotKnown), "{words}");
+        assert!(tally.words().starts_with(words), "{}", tally.words());
     }
 }
