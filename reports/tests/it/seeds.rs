@@ -47,7 +47,8 @@ fn a_panic_in_a_world_of_one_node_is_the_tests() {
 /// Runs only the test `name` of this program.
 fn run(name: &str, environment: &[(&str, &str)]) -> Output {
     let mut command = Command::new(std::env::current_exe().unwrap());
-    command.args(["--exact", name, "--ignored", "--nocapture"]);
+    // Without `--quiet`, a single thread prints the test's name in the line of its first output.
+    command.args(["--exact", name, "--ignored", "--nocapture", "--quiet"]);
     for name in ["HOGWASH_SEED", "MADSIM_TEST_SEED", "MADSIM_TEST_NUM", "NEXTEST", "RUST_BACKTRACE"] {
         command.env_remove(name);
     }
