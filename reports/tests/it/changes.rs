@@ -104,6 +104,7 @@ fn an_intended_change_is_listed_and_no_secret_is_stored() {
         0,
         &["API_TOKEN", "Can it roll out? yes", "only one step", "rolled back? yes", "adds `[].kind`"],
     );
+    assert!(text.contains("`regressions` is off"), "{text}");
     assert!(!text.contains("-horse-"), "{text}");
     project.run("grep -r -e -horse- ../store", 1, &[]);
     assert!(text.contains("rehearsal.html"), "{text}");
@@ -112,7 +113,6 @@ fn an_intended_change_is_listed_and_no_secret_is_stored() {
 }
 
 #[test]
-#[ignore = "slow: it rehearses changes"]
 fn a_migration_that_is_killed_between_two_commits_is_applied_twice() {
     needs_programs!();
     let Some(project) = Project::new("") else { return };
@@ -137,7 +137,6 @@ fn a_bad_config_file_fails_all_replicas_at_their_next_restart() {
 }
 
 #[test]
-#[ignore = "slow: it rehearses changes"]
 fn a_reload_that_refuses_the_pushed_file_is_a_finding() {
     needs_programs!();
     let old = r#"echo page >settings
@@ -175,6 +174,16 @@ fn a_survey_warns_of_a_bad_configuration_that_no_health_check_stops() {
     let Some(project) = Project::new(old) else { return };
     let survey = "hogwash survive --set web.bad-env=BOOK=/none/book --only bad-config:web --costs none";
     project.run(survey, 0, &["no health check stops the rollout"]);
+}
+
+#[test]
+fn a_system_is_compared_with_its_own_next_command_or_else_with_its_bad_configuration() {
+    let Some(project) = Project::new("") else { return };
+    let list = "hogwash survive . --from . --list --set web.bad-env=TZ=Mars";
+    project.run(list, 0, &["changed: web: the variable TZ"]);
+    let text =
+        project.run(&format!("{list} --set 'web.next=python3 -u /app/app.py'"), 0, &["changed: web: "]);
+    assert!(!text.contains("TZ"), "{text}");
 }
 
 /// Each start prints its version, its variable, and what earlier ones have stored.
@@ -263,7 +272,6 @@ fn a_chart_keeps_its_random_values_and_runs_the_hooks_of_upgrades_and_rollbacks(
 }
 
 #[test]
-#[ignore = "slow: it rehearses changes"]
 fn a_migration_that_drops_repeated_rows_loses_data() {
     needs_programs!();
     let Some(project) = Project::new("") else { return };

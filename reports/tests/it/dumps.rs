@@ -58,6 +58,7 @@ fn an_archive_loads_no_log_or_error_shows_its_rows_and_a_replay_asks_for_it() {
 }
 
 #[test]
+#[ignore = "slow: it rehearses changes"]
 fn a_whole_cluster_loads_and_no_body_shows_its_rows() {
     needs_programs!();
     let Some(folder) = project() else { return };
@@ -66,6 +67,7 @@ fn a_whole_cluster_loads_and_no_body_shows_its_rows() {
 }
 
 #[test]
+#[ignore = "slow: it rehearses changes"]
 fn a_dump_that_is_empty_not_packed_or_of_another_database_is_an_error() {
     needs_programs!();
     let Some(folder) = project() else { return };

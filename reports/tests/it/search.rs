@@ -127,6 +127,7 @@ fn a_draw_that_is_unused_unknown_or_malformed_is_refused() {
 }
 
 #[test]
+#[ignore = "slow: it makes many runs"]
 fn a_sweep_finds_the_bug_behind_a_loud_one_and_shrinking_names_its_needs() {
     needs_programs!();
     let (folder, mut found) = (Folder::new(SCENARIO), [false; 2]);

@@ -11,6 +11,7 @@ const INTENDED: &str = r#"sed -i 's/^    def do_GET.*/&\n        if "x-team" not
 const TYPO: &str = "sed -i 's/id, mail FROM/id, mial FROM/' app.py";
 
 #[test]
+#[ignore = "slow: it rehearses changes"]
 fn a_line_is_shown_in_its_own_change_and_spent_in_the_next() {
     needs_programs!();
     let Some(project) = Project::new("") else { return };

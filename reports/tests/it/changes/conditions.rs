@@ -76,6 +76,7 @@ fn a_stage_that_fails_names_the_setting_behind_it() {
 }
 
 #[test]
+#[ignore = "slow: it rehearses changes"]
 fn a_wrong_secret_is_named_and_not_its_harmless_neighbour() {
     needs_programs!();
     let keyed = r#"echo '    env_file: web.env' >>compose.yaml; echo TOKEN=old-horse-7391 >web.env

@@ -33,6 +33,7 @@ sed -i 's/^import json/import json, time/
     s/^        body = /        if values and time.time_ns() \/\/ 1000 % 1000 < 500:\n            sqlite3.connect("\/data\/book.db", isolation_level=None).execute("UPDATE visits SET n = n + 1")\n&/' app.py"#;
 
 #[test]
+#[ignore = "slow: it rehearses changes"]
 fn a_column_or_a_write_that_varies_is_masked_and_a_steady_one_is_not() {
     needs_programs!();
     let Some(project) = Project::new(STORED_BY_CHANCE) else { return };
@@ -49,6 +50,7 @@ fn a_column_or_a_write_that_varies_is_masked_and_a_steady_one_is_not() {
 }
 
 #[test]
+#[ignore = "slow: it rehearses changes"]
 fn a_write_whose_number_varies_is_still_missed_if_it_vanishes() {
     needs_programs!();
     let old = r#"echo 'CREATE TABLE visits (n);' >migrations/2-visits.sql
@@ -105,7 +107,6 @@ fn a_replay_follows_a_mailed_code_and_logs_in_again_if_any_restart_ends_sessions
 }
 
 #[test]
-#[ignore = "slow"]
 fn keys_from_successive_microseconds_get_a_warning() {
     needs_programs!();
     let Some(project) = Project::new("") else { return };

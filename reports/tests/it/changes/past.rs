@@ -27,6 +27,7 @@ fn an_old_version_that_refuses_an_earlier_date_is_rehearsed_without_a_past() {
 }
 
 #[test]
+#[ignore = "slow: it rehearses changes"]
 fn a_job_that_fails_only_with_the_release_stops_it() {
     needs_programs!();
     let timer = r#"cat > timer.py <<'END'

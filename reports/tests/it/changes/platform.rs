@@ -25,6 +25,8 @@ cat >k8s.yaml <<'END'
 {apiVersion: v1, kind: Service, metadata: {name: names}, spec: {selector: {app: names}, ports: [{port: 80}]}}
 END"#;
 
+const POSTGRES: &str = "IMAGE=postgres SQL='psql -h db -U postgres -c'";
+
 /// The address book in the database `$IMAGE`, through the client `$SQL`. Each write also updates a row.
 const DATABASE: &str = r#"
 echo "exec $SQL \"\$1\"" >sql.sh; : >next.sql
@@ -132,7 +134,33 @@ fn a_backfill_in_postgresql_blocks_updates_unless_it_has_batches() {
     let batches = "UPDATE contacts SET n = 2 WHERE id BETWEEN 1 AND 1000
         UPDATE contacts SET n = 3 WHERE id IN (SELECT id FROM contacts WHERE n = 2 LIMIT 1000)";
     let cases = [("UPDATE contacts SET n = 2", Some("lock of each row")), (batches, None)];
-    assert_locks("/usr/lib/postgresql", "IMAGE=postgres SQL='psql -h db -U postgres -c'", &cases);
+    assert_locks("/usr/lib/postgresql", POSTGRES, &cases);
+}
+
+/// The result of a migration that sends `statements` while a transaction is open. `None` without PostgreSQL.
+fn behind_a_transaction(statements: &str) -> Option<String> {
+    if crate::survive::is_missing("postgres") {
+        return None;
+    }
+    let script = format!("echo '{statements}' >next.sql; {REHEARSE} --only waits");
+    Some(Project::new(&format!("{POSTGRES}{DATABASE}"))?.run(&script, 0, &["behind an open transaction"]))
+}
+
+#[test]
+fn a_migration_that_waits_behind_a_transaction_warns() {
+    needs_programs!();
+    let Some(text) = behind_a_transaction("ALTER TABLE contacts ADD note text") else { return };
+    let words = "it waits for a lock on contacts, and these wait behind it: POST /contacts";
+    assert!(text.contains("Warning:") && text.contains(words), "{text}");
+}
+
+#[test]
+#[ignore = "slow: it rehearses changes"]
+fn a_migration_with_a_lock_timeout_keeps_no_request_waiting() {
+    needs_programs!();
+    let statements = "SET lock_timeout = 2000; ALTER TABLE contacts ADD note text";
+    let Some(text) = behind_a_transaction(statements) else { return };
+    assert!(!text.contains("Warning:"), "{text}");
 }
 
 #[test]
@@ -158,9 +186,7 @@ fn a_refused_change_of_the_schema_fails_although_its_program_ends_well() {
         return crate::skip::skip(format_args!("there is no PostgreSQL"));
     }
     let old = "sed -i '2c psql -h db -U postgres -f /next.sql' migrate.sh; echo 'ALTER TABLE contacts DROP none;' >next.sql";
-    let Some(project) =
-        Project::new(&format!("IMAGE=postgres SQL='psql -h db -U postgres -c'{DATABASE}\n{old}"))
-    else {
+    let Some(project) = Project::new(&format!("{POSTGRES}{DATABASE}\n{old}")) else {
         return;
     };
     let with = |statement: &str| format!("echo '{statement};' >>next.sql; {REHEARSE} --only change:rollout");

@@ -216,6 +216,14 @@ fn the_first_answer_comes_before_any_recording_and_is_all_that_a_document_gets()
 }
 
 #[test]
+fn a_yes_for_the_upgrade_itself_asks_nothing_about_faults_and_is_undecided_if_strict() {
+    needs_programs!();
+    let Some(project) = Project::new(SCRIPT) else { return };
+    let script = "echo '# a comment' >>app.py; hogwash survive --from HEAD --jobs 1 --strict";
+    project.run(script, 5, &["yes, for the upgrade itself", "that needs a smoke test"]);
+}
+
+#[test]
 fn a_deployment_of_the_projects_image_makes_the_rollout_a_rolling_one() {
     let old = r#"printf 'FROM python\nCOPY . /app\nCMD python3 /app/app.py\n' >Dockerfile; mkdir eks
         echo 'services: { web: { build: ., ports: [8000] } }' >compose.yaml"#;

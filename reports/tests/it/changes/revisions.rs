@@ -21,7 +21,6 @@ fn a_run_replays_in_another_clone_with_an_empty_cache_at_another_commit() {
 }
 
 #[test]
-#[ignore = "slow"]
 fn a_branch_with_later_changes_of_a_service_limits_the_yes() {
     needs_programs!();
     let Some(project) = Project::new("") else { return };

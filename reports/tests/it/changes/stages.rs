@@ -112,6 +112,7 @@ server.serve_forever()
 END"#;
 
 #[test]
+#[ignore = "slow: it rehearses changes"]
 fn a_master_that_keeps_replacing_its_workers_has_not_started() {
     needs_programs!();
     let Some(project) = Project::new(MASTER) else { return };
@@ -135,6 +136,7 @@ fn a_master_whose_workers_fail_only_for_some_seconds_has_started() {
 }
 
 #[test]
+#[ignore = "slow: it rehearses changes"]
 fn a_request_that_only_the_new_version_serves_is_no_failure_of_the_change() {
     needs_programs!();
     let old = r#"printf '\nGET http://localhost:8000/news\nHTTP 200\n' >>requests.hurl

@@ -15,6 +15,7 @@ fn assert_verdicts(flags: &str, code: i32, cases: &[(&str, &str)]) {
 }
 
 #[test]
+#[ignore = "slow: it rehearses changes"]
 fn the_new_version_must_pass_the_assertions_of_its_test() {
     needs_programs!();
     assert_verdicts(
@@ -109,6 +110,7 @@ x-user: ann
 END"#;
 
 #[test]
+#[ignore = "slow: it rehearses changes"]
 fn no_request_needs_the_mail_of_a_stopped_worker_and_queued_jobs_are_still_taken_over() {
     needs_programs!();
     let Some(project) = Project::new(&format!("{DESK}{CONFIRMED}")) else { return };

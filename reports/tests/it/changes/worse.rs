@@ -150,6 +150,7 @@ fn an_answer_that_is_slow_anyway_is_no_failure_to_recover() {
 }
 
 #[test]
+#[ignore = "slow: it rehearses changes"]
 fn poison_fails_only_if_the_old_version_gets_over_it() {
     needs_programs!();
     let fragile = "sed -i 's/: address}/: address.strip()}/' app.py";
@@ -296,4 +297,12 @@ fn a_lock_of_a_session_warns_once_its_pooler_lends_by_transaction() {
         0,
         &["Warning: A session's lock stays on a pooled connection of pool", "pg_advisory_lock(1)"],
     );
+}
+
+#[test]
+fn a_failing_rollout_gets_no_questions_about_faults() {
+    needs_programs!();
+    let Some(project) = Project::new("") else { return };
+    let script = "sed -i 's/id, mail/id, email/' app.py; hogwash survive --from HEAD --jobs 1 --no-lines";
+    project.run(script, 1, &["no. GET /contacts fails", "fix the rollout first, or add `--all`"]);
 }

@@ -6,6 +6,7 @@ const BULLETINS: &str = "../../../scenarios/survive/systems/bulletins";
 const WEB: &str = "    migrate()\n";
 
 #[test]
+#[ignore = "slow: it surveys an application"]
 fn poison_that_stops_a_timer_for_others_is_found_and_a_skipped_entry_is_none() {
     needs_programs!();
     let folder = system(BULLETINS);

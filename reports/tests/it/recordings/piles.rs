@@ -159,6 +159,7 @@ fn redis_refuses_a_log_that_ends_in_zeros_and_postgres_starts() {
 }
 
 #[test]
+#[ignore = "slow: it surveys an application"]
 fn the_load_has_the_reads_after_a_repeated_write_and_names_those_that_it_lacks() {
     needs_programs!();
     let folder = system(POOLS);
