@@ -89,7 +89,7 @@ fn call(path: &Path, here: &Path, search: &[PathBuf]) -> String {
         return match (within("examples"), name.as_str()) {
             (true, _) => format!("cargo run{release} --example {name} --"),
             // Any other command would build all of it again.
-            (false, "hogwash") if cfg!(hogwash_lean) && within("quick") => "cargo demo".to_owned(),
+            (false, "hogwash") if within("demo") => "cargo demo".to_owned(),
             (false, "hogwash") => format!("cargo run{release} --"),
             (false, _) => format!("cargo run{release} --bin {name} --"),
         };
@@ -150,6 +150,7 @@ mod tests {
         for (path, command) in [
             ("shop/target/release/hogwash", "cargo run --release --"),
             ("shop/target/quick/hogwash", "cargo run --profile quick --"),
+            ("shop/target/demo/hogwash", "cargo demo"),
             ("shop/target/dist/hogwash", "cargo run --profile dist --"),
             ("shop/target/debug/shop", "cargo run --bin shop --"),
             ("shop/target/release/stock", "cargo run --release --bin stock --"),
