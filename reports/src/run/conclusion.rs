@@ -183,7 +183,17 @@ fn dated(damage: &Damage, plan: &Plan) -> String {
     let [from, to] = [damage.from_ns, damage.to_ns].map(readable);
     let when = if from == to { format!("shows at {to}") } else { format!("done between {from} and {to}") };
     let names = damage.faults.iter().filter_map(|index| Some(format!("`{}`", plan.faults.get(*index)?.name)));
-    format!("{when}, in or after the fault {}:", Vec::from_iter(names).join(" or "))
+    format!("{when}, in or after {}:", any_fault(&Vec::from_iter(names)))
+}
+
+/// A dense run has dozens of faults in a few seconds, whose names would say nothing.
+fn any_fault(names: &[String]) -> String {
+    const NAMES_MOST: usize = 4;
+    if names.len() > NAMES_MOST {
+        format!("one of {} faults", names.len())
+    } else {
+        format!("the fault {}", names.join(" or "))
+    }
 }
 
 /// What else the laws that hold have seen.
@@ -442,6 +452,13 @@ pub(crate) fn pace(report: &RunReport) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn many_faults_that_may_have_done_damage_are_only_counted() {
+        let names = Vec::from_iter((0..29).map(|number| format!("`{number}`")));
+        assert_eq!(any_fault(&names[..2]), "the fault `0` or `1`");
+        assert_eq!(any_fault(&names), "one of 29 faults");
+    }
 
     #[test]
     fn no_line_is_wider_than_a_terminal() {
