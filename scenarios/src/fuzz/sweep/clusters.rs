@@ -2,7 +2,7 @@
 
 use super::census::{Census, Counter, Until};
 use super::churn::{self, AWAY_NS};
-use super::strike::{DOWN_NS, Family, LONG_NS, SECOND, Strike};
+use super::strike::{DOWN_NS, Family, LONG_NS, RETRANSMISSION_NS, SECOND, Strike};
 use super::system::{System, on, without};
 use super::timed::{ABSENCE_NS, ELECTION_NS};
 use crate::error::ScenarioError;
@@ -19,10 +19,9 @@ const STEP_NS: u64 = 20 * SECOND;
 const GAP_NS: u64 = SERVED_WITHIN_NS + 5 * SECOND;
 /// A leader is known this long after the first write at the latest.
 pub(super) const ELECTED_NS: u64 = 3 * SECOND;
-/// Cuts that outlast the longest usual timeouts, the rate of requests in them, and the longest pause of TCP between two retransmissions.
+/// Cuts that outlast the longest usual timeouts, and the rate of requests in them.
 const LONG_CUTS_NS: [u64; 2] = [80 * SECOND, 150 * SECOND];
 pub(super) const QUIET_PER_S: f64 = 2.0;
-const RETRANSMISSION_NS: u64 = 120 * SECOND;
 /// The most requests per second in the other runs that mostly wait for failovers.
 const LIGHT_PER_S: f64 = 10.0;
 /// Partitions under which a correct cluster may be unable to keep a leader.

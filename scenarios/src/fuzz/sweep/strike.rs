@@ -23,6 +23,8 @@ pub(super) const SECOND: u64 = 1_000 * MILLISECOND;
 pub(super) const DOWN_NS: u64 = SECOND;
 /// An outage in which replicas notice that one is gone, and fall behind.
 pub(super) const LONG_NS: u64 = 4 * SECOND;
+/// The longest pause of TCP between two retransmissions.
+pub(super) const RETRANSMISSION_NS: u64 = 120 * SECOND;
 /// Time after a commit of names at which that has surely happened.
 pub(super) const COMMITTED_NS: u64 = 100 * MILLISECOND;
 /// The load goes on for at least this time after a strike, so that requests show what it did.
@@ -404,6 +406,10 @@ impl Strike {
                 ..fault.clone()
             });
         }
+        if system.is_cluster {
+            plan.drain_ns +=
+                retransmitted_ns(&plan.faults).saturating_sub(plan.duration_ns).next_multiple_of(SECOND);
+        }
         if self.family == Family::Stall {
             crate::planner::stalls::prepare(&mut plan);
         }
@@ -442,5 +448,32 @@ impl Strike {
         .into_iter()
         .filter_map(|(law, is_excused)| is_excused.then_some(law))
         .collect()
+    }
+}
+
+/// The time by which TCP has sent again what the cuts among `faults` have dropped. Its pauses double, and each try may fall into
+/// another cut, so it may wait for as long as all cuts have taken together.
+fn retransmitted_ns(faults: &[Fault]) -> u64 {
+    let cuts = || faults.iter().filter(|fault| matches!(fault.inject, Inject::Cut(_)));
+    let span = cuts().map(|cut| cut.start_ns).min().zip(cuts().map(|cut| cut.end_ns).max());
+    span.map_or(0, |(start_ns, end_ns)| end_ns + end_ns.saturating_sub(start_ns).min(RETRANSMISSION_NS))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tcp_may_wait_for_as_long_as_a_row_of_cuts_has_taken_and_two_minutes_at_most() {
+        let retransmitted_s = |cuts: &[[u64; 2]]| {
+            let cut = Inject::Cut(sim::fault::Cut { from: Vec::new(), to: Vec::new(), both_ways: true });
+            let add = |strike: Strike, [from, to]: &[u64; 2]| {
+                strike.at(from * SECOND, (to - from) * SECOND, cut.clone())
+            };
+            retransmitted_ns(&cuts.iter().fold(Strike::new(Family::Dense, 0, ""), add).faults) / SECOND
+        };
+        assert_eq!(retransmitted_s(&[]), 0);
+        assert_eq!(retransmitted_s(&[[30, 70], [70, 86], [78, 100]]), 170);
+        assert_eq!(retransmitted_s(&[[10, 160]]), 280);
     }
 }
