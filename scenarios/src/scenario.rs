@@ -112,7 +112,7 @@ impl Scenario {
         let log = Log::of_file(origin);
         let table = section::parse(source, &log);
         if is_plan(table.get_ref()) {
-            let problem = Diagnostic::of_file("this is the plan of one run, and no scenario");
+            let problem = Diagnostic::of_file("this is the plan of one run, not a scenario");
             log.push(problem.help(format!("repeat that run with `hogwash replay {origin}`")));
         }
         // After those, other problems would be misleading.

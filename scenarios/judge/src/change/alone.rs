@@ -465,7 +465,7 @@ fn newly_broken([old, new]: [&BrokenRules; 2]) -> Vec<Finding> {
     findings
 }
 
-/// Has each operation with rules that `script` has.
+/// For each operation with rules that `script` has, the evidence by broken rule.
 fn broken_rules(application: &mut Application, script: &Script, rules: &Rules) -> BrokenRules {
     // Headings have the names of a survey. What that leaves out as bookkeeping stays judged here.
     let exempt = application.exempt.clone();

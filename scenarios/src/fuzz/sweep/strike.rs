@@ -452,9 +452,9 @@ impl Strike {
 }
 
 /// The time by which TCP has sent again what the cuts among `faults` have dropped. Its pauses double, and each try may fall into
-/// another cut, so it may wait for as long as all cuts have taken together.
+/// another cut, so it may wait for as long as it was from the first cut's start to the last one's end.
 fn retransmitted_ns(faults: &[Fault]) -> u64 {
-    let cuts = || faults.iter().filter(|fault| matches!(fault.inject, Inject::Cut(_)));
+    let cuts = || faults.iter().filter(|fault| matches!(fault.inject, Inject::Cut(_) | Inject::Flap(_)));
     let span = cuts().map(|cut| cut.start_ns).min().zip(cuts().map(|cut| cut.end_ns).max());
     span.map_or(0, |(start_ns, end_ns)| end_ns + end_ns.saturating_sub(start_ns).min(RETRANSMISSION_NS))
 }

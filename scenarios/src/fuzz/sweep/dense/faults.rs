@@ -42,8 +42,8 @@ const KILLS: [Kind; 2] = [K::Crash, K::PowerLoss];
 const ABSENCES: [Kind; 5] = [K::Crash, K::PowerLoss, K::Stop, K::Pause, K::Isolate];
 /// The kinds with which a node starts anew.
 const RESTARTS: [Kind; 3] = [K::Crash, K::PowerLoss, K::Stop];
-/// Whether a node is killed or stopped. As a ring, this has each sequence of three once.
-const IS_KILLED: [bool; 8] = [false, false, false, true, false, true, true, true];
+/// The fewest restarts of two kinds that have each order of three.
+const SEQUENCE: usize = 10;
 /// The kinds that restart nothing.
 const OF_NODES: [Kind; 4] = [K::Pause, K::Pause, K::StuckDisk, K::SlowDisk];
 const OF_LINKS: [Kind; 5] = [K::Isolate, K::Isolate, K::CutOneLink, K::Clog, K::Delay];
@@ -86,9 +86,10 @@ pub(super) struct Faults<'a> {
 impl Faults<'_> {
     /// Adds the faults of a run in this `style`, which has had `turn` runs before. A walk needs `members`, and clients make these `operations`.
     pub(super) fn add_all(&mut self, style: Style, turn: usize, members: &[String], operations: &[String]) {
+        let fits_sequence = self.slot_ns() >= 2 * self.beat_ns && !self.avoids(K::Stop);
         match (style, self.in_turn(&RESTARTS, turn), self.in_turn(&KILLS, turn)) {
             (Style::Relay, Some(kind), _) => self.add_relay(members, kind),
-            (Style::Restarts, _, Some(kill)) if !self.avoids(K::Stop) => self.add_restarts(kill),
+            (Style::Restarts, _, Some(kill)) if fits_sequence => self.add_restarts(kill),
             (Style::Relay, ..) => self.add_drawn(Style::Walk, members, operations),
             _ => self.add_drawn(style, members, operations),
         }
@@ -99,15 +100,19 @@ impl Faults<'_> {
         kinds.iter().copied().filter(|kind| !self.avoids(*kind)).cycle().nth(turn)
     }
 
-    /// Restarts one node, after each sequence of three stops and `kill`s.
+    /// The time from one restart of a sequence to the next.
+    fn slot_ns(&self) -> u64 {
+        (self.span_ns[1] - self.span_ns[0]) / SEQUENCE as u64 / MILLISECOND * MILLISECOND
+    }
+
+    /// Restarts one node again and again, so that each order of three stops and `kill`s occurs.
     fn add_restarts(&mut self, kill: Kind) {
-        let ((_, node), first) = (self.victim(0), self.rng.below(0..IS_KILLED.len() as u64) as usize);
-        let (count, [from_ns, until_ns]) = (IS_KILLED.len() + 2, self.span_ns);
-        let slot_ns = (until_ns - from_ns) / count as u64 / MILLISECOND * MILLISECOND;
-        for (step, is_killed) in (0..).zip(IS_KILLED.into_iter().cycle().skip(first).take(count)) {
-            let inject = self.inject(if is_killed { kill } else { K::Stop }, std::slice::from_ref(&node));
-            let length_ns = self.jittered(slot_ns, &[5, 10, 20]);
-            self.strike = self.strike.clone().at(from_ns + step * slot_ns, length_ns, inject);
+        let ((_, node), slot_ns) = (self.victim(0), self.slot_ns());
+        for (step, kind) in (0..).zip(sequence(kill, &mut self.rng)) {
+            let inject = self.inject(kind, std::slice::from_ref(&node));
+            // A stop that isn't done by the fault's end becomes a kill.
+            let length_ns = self.jittered(slot_ns, if kind == K::Stop { &[50] } else { &[5, 10, 20] });
+            self.strike = self.strike.clone().at(self.span_ns[0] + step * slot_ns, length_ns, inject);
         }
         self.strike = self.strike.clone().followed_by(slot_ns);
     }
@@ -286,17 +291,25 @@ impl Faults<'_> {
     }
 }
 
+/// Stops and `kill`s that have each order of three.
+fn sequence(kill: Kind, rng: &mut Stream) -> Vec<Kind> {
+    // As a ring, these have each order once.
+    let ring = [K::Stop, K::Stop, K::Stop, kill, K::Stop, kill, kill, kill];
+    let first = rng.below(0..ring.len() as u64) as usize;
+    ring.into_iter().cycle().skip(first).take(SEQUENCE).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use std::collections::BTreeSet;
 
     #[test]
-    fn restarts_have_each_sequence_of_three_wherever_they_begin() {
-        for first in 0..IS_KILLED.len() {
-            let restarts =
-                Vec::from_iter(IS_KILLED.into_iter().cycle().skip(first).take(IS_KILLED.len() + 2));
-            assert_eq!(BTreeSet::from_iter(restarts.windows(3)).len(), 8);
+    fn a_sequence_of_restarts_has_each_order_of_three_wherever_it_begins() {
+        for seed in 0..40 {
+            let kinds = sequence(K::Crash, &mut Stream::named(seed, "restarts"));
+            let words = Vec::from_iter(kinds.into_iter().map(Kind::word));
+            assert_eq!(BTreeSet::from_iter(words.windows(3)).len(), 8, "{words:?}");
         }
     }
 }

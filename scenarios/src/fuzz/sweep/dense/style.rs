@@ -18,9 +18,9 @@ pub(super) enum Style {
     Slow,
     /// Members leave and return one at a time, so the cluster lives on its bare quorum or just below it.
     Walk,
-    /// A walk in which each leader is left alone, and then hands over to a member that has just caught up.
+    /// A walk in which each leader loses its quorum, and then hands over to a member that has just caught up.
     Relay,
-    /// One node is stopped and killed in every order, since a start finds on its disk what its last lives have left.
+    /// One node is stopped and killed in every order, since a start finds on its disk what earlier restarts have left.
     Restarts,
     /// Kills at system calls, with so few requests that no later write repairs what they interrupt.
     Calls,
