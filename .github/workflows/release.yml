@@ -1,4 +1,4 @@
-# A tag such as v0.9.0 gets a release with the packages of `.ci/dist`, once each has been installed and tried.
+# A tag such as v0.10.0 gets a release with the packages of `.ci/dist`, once each has been installed and tried.
 name: release
 on:
   push:
