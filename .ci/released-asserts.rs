@@ -6,7 +6,9 @@ fn differs(kind: &str, what: &str, context: String) {
     static COUNT: std::sync::atomic::AtomicUsize = std::sync::atomic::AtomicUsize::new(0);
     let place = std::panic::Location::caller();
     let file = place.file().rsplit('/').next().unwrap();
-    println!("\n@{kind} {file}:{}: {}\n{context}", place.line(), what.replace('\n', " "));
+    // A result must fit on a line of .ci/released.toml.
+    let (what, whole) = if kind == "result" && what.len() > 200 { ("long values differ", what) } else { (what, "") };
+    println!("\n@{kind} {file}:{}: {}\n{whole}{context}", place.line(), what.replace('\n', " "));
     // An assertion may be all that ends a loop.
     std::assert!(COUNT.fetch_add(1, std::sync::atomic::Ordering::Relaxed) < 100);
 }
