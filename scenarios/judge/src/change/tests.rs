@@ -15,9 +15,12 @@
 //! | `rollout` | the later writes are those of a migration |
 
 mod agenda;
+pub(super) mod databases;
 mod grades;
 mod new_version;
+pub(crate) mod simulation;
 mod stages;
+mod starts;
 
 use super::alone::Alone;
 use super::head::Head;
@@ -338,7 +341,7 @@ pub(super) fn of_new_version(book: &Book, transcript: &str) -> Vec<Finding> {
 }
 
 /// The words for `accept` of the `findings` that fail, as in `fails: dropped`, or else of those that warn.
-fn verdict(findings: &[Finding], change: &Change) -> String {
+pub(super) fn verdict(findings: &[Finding], change: &Change) -> String {
     let (failures, warnings): (Vec<_>, Vec<_>) = findings.iter().partition(|one| one.fails(change));
     let (grade, worst) = if failures.is_empty() { ("warns", warnings) } else { ("fails", failures) };
     let lines = Vec::from_iter(worst.into_iter().map(Finding::accepting));
