@@ -295,3 +295,6 @@ impl Load<'_> {
         self.rig.forget();
     }
 }
+
+#[cfg(test)]
+mod tests;
