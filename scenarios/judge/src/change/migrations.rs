@@ -340,6 +340,8 @@ impl Migration<'_> {
 
 #[cfg(test)]
 mod tests {
+    mod faults;
+
     use super::super::tests::{ROLLING, job, server, sql};
     use super::*;
 
