@@ -124,3 +124,6 @@ impl Lab {
         Ok(report)
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,2 @@
+GET http://localhost:8000/notes
+HTTP 200
