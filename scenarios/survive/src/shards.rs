@@ -199,3 +199,6 @@ impl Found {
         Ok((whole, lack))
     }
 }
+
+#[cfg(test)]
+mod tests;
