@@ -150,4 +150,27 @@ mod tests {
         }
         assert_eq!(rehearsal.qualifications, [Qualification::Unmigrated, Qualification::UpgradeOnly]);
     }
+
+    #[test]
+    fn a_survey_rehearses_the_next_command_and_the_bad_configuration_of_a_job() {
+        for (keys, expected) in [
+            ("", &[][..]),
+            ("next = 'false'", &["upgrade:migrate", "rollback:migrate"]),
+            ("bad-env = { TZ = 'Mars' }", &["bad-config:migrate"]),
+        ] {
+            let plan = crate::plan_of(&format!("[nodes.migrate]\nrun = 'true'\nonce = true\n{keys}"));
+            let all = without_load(&plan);
+            assert_eq!(Vec::from_iter(all.iter().map(|question| question.id.as_str())), expected);
+            assert!(all.iter().all(|question| subject(&plan, question).is_some()), "{keys}");
+        }
+    }
+
+    #[test]
+    fn the_faults_of_a_scenario_are_not_injected_during_a_rehearsal() {
+        let plan = crate::plan_of(
+            "nodes.web.run = 'true'\n[[fault]]\nat = '0.2s'\nfor = '0.1s'\ninject.crash = { role = 'web' }",
+        );
+        let rehearsal = change::upgrading(&plan, &change::Change::default());
+        assert_eq!([plan.faults.len(), rehearsal.faults.len()], [1, 0]);
+    }
 }

@@ -582,4 +582,41 @@ mod tests {
             assert_eq!(changed([&old, &plan], &roles), all[..left]);
         }
     }
+
+    /// The parts of a change that turns the `old` text of `/app.py` into the `new` one.
+    #[expect(clippy::disallowed_methods, reason = "changed files are on the host")]
+    fn of_edit(plan: &Plan, old: &str, new: &str) -> Parts {
+        let folder = tempfile::tempdir().unwrap();
+        let [old, new] = [("old.py", old), ("new.py", new)].map(|(name, text)| {
+            fs::write(folder.path().join(name), text).unwrap();
+            Some(folder.path().join(name))
+        });
+        let path = Some("/app.py".to_owned());
+        let files = vec![ChangedFile { service: "web".to_owned(), path, old, new, library: None }];
+        Parts::of([plan; 2], &Comparison { files, ..super::super::tests::comparison(plan) })
+    }
+
+    #[test]
+    fn edits_in_more_than_32_places_are_not_taken_back() {
+        let plan = crate::plan_of("nodes.web.run = 'true'");
+        let count = |places| {
+            let text =
+                |value| String::from_iter((0..places).map(|at| format!("a{at} = {value}\nb{at} = 0\n")));
+            of_edit(&plan, &text(1), &text(2)).count()
+        };
+        assert_eq!([32, 33].map(count), [32, 0]);
+    }
+
+    #[test]
+    fn only_the_changed_lines_of_the_functions_that_a_request_runs_are_quoted() {
+        let plan = crate::plan_of("nodes.web.run = 'true'");
+        let text = |value| format!("def pay():\n    fee = {value}\n\ndef unused():\n    tax = {value}\n");
+        let parts = of_edit(&plan, &text(1), &text(2));
+        for (line, expected) in [(2, "fee = 2"), (5, "tax = 2")] {
+            let file = parts.names.values().next().unwrap().clone();
+            let function = Function { file, line, last_line: line, ..Function::default() };
+            let quoted = parts.within(&[&function].into()).words([&plan; 2]);
+            assert!(matches!(&quoted[..], [one] if one.contains(expected)), "{quoted:?}");
+        }
+    }
 }

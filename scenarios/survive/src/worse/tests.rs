@@ -1,5 +1,7 @@
 //! Which new harm fails a change, by the answers of both versions to one question.
 
+mod old_version;
+
 use super::*;
 use crate::answer::{Broken, Outcome, Served};
 use crate::story::Story;

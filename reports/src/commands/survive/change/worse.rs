@@ -141,3 +141,6 @@ fn ask(
     let (tally, answers) = opened.system.regressions(&order);
     (tally, answers, journals.into_inner())
 }
+
+#[cfg(test)]
+mod tests;
