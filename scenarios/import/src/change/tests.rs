@@ -283,3 +283,44 @@ fn a_deployment_of_one_replica_rolls_and_its_liveness_probe_gets_at_most_half_an
         assert_eq!(got.change.units[0].groups[&Version::New].liveness_seconds, expected);
     }
 }
+
+/// The change of the commands of `api` and `worker`, with these `keys` in `x-hogwash`.
+fn with_keys(keys: &str) -> Result<judge::change::Change> {
+    let old = format!(
+        "x-hogwash: {{{keys}}}
+services: {{api: {{image: python, command: python3 a.py, ports: [80]}}, worker: {{image: python, command: python3 a.py}}}}"
+    );
+    Ok(compared([&old, &edited(&old, &["a.py", "b.py"])], "")?.change)
+}
+
+#[test]
+fn services_roll_out_in_any_order_unless_the_team_names_one() {
+    let steps = |keys| {
+        let change = with_keys(keys).unwrap();
+        let names =
+            |step: Vec<usize>| Vec::from_iter(step.iter().map(|at| &*change.units[*at].name)).join("+");
+        Vec::from_iter(change.steps(|_| true).into_iter().map(names))
+    };
+    assert_eq!(steps(""), ["api+worker"]);
+    assert_eq!(steps("rollout-order: 'worker, api'"), ["worker", "api"]);
+    assert_eq!(steps("rollout-order: 'api, worker'"), ["api", "worker"]);
+    assert!(with_keys("rollout-order: web").unwrap_err().to_string().contains("isn't one of api, worker"));
+}
+
+#[test]
+fn require_takes_the_words_of_the_manual_and_no_others() {
+    use judge::change::Requirement::{KnownValues, Links, NoWaits, Resume, Rollback};
+    let required = |keys| with_keys(keys).map(|change| Vec::from_iter(change.required)).ok();
+    assert_eq!(required(""), Some(Vec::new()));
+    let all = required("require: 'rollback, resume, no-waits, links, known-values'");
+    assert_eq!(all, Some(vec![Rollback, Resume, NoWaits, Links, KnownValues]));
+    assert_eq!(required("require: speed"), None);
+}
+
+#[test]
+fn another_number_of_replicas_replaces_all_of_them() {
+    let old = "services: {web: {image: python, command: python3 a.py, ports: [80], deploy: {replicas: 2}}}";
+    let update =
+        |replicas| update_of(&compared([old, &edited(old, &["replicas: 2", replicas])], "").unwrap(), "web");
+    assert_eq!(["replicas: 2", "replicas: 3"].map(update), [Update::Never, Update::Recreate]);
+}
