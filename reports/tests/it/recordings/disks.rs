@@ -178,3 +178,29 @@ fn a_file_that_is_appended_to_is_judged_if_it_is_read_back() {
     let words = ["RUN /web echo one  +1 file in files:/data/index\n", "as to a log: files:/data/log\n"];
     run(&pages, &[], &["record"], 0, &words);
 }
+
+#[test]
+fn a_transaction_stays_a_step_although_another_process_reads_meanwhile() {
+    needs_programs!();
+    // Its workers look for jobs every two seconds.
+    let bulletins = system("../../../scenarios/survive/systems/bulletins");
+    edit(
+        &bulletins,
+        "app.py",
+        "    return 201, {\"id\": sql(",
+        "    sql(\"BEGIN\")\n    made = {\"id\": sql(",
+    );
+    edit(
+        &bulletins,
+        "app.py",
+        "hour)[0][0]}",
+        "hour)[0][0]}\n    time.sleep(2.5)\n    db.commit()\n    return 201, made",
+    );
+    run(
+        &bulletins,
+        &[],
+        &survive(&["web crashes before its COMMIT of INSERT bulletins"]),
+        0,
+        &["1 survived"],
+    );
+}

@@ -36,7 +36,16 @@ struct Writing {
     /// Its place among all steps of the run.
     logged: usize,
     access: Access,
+    process: i32,
     gate: Option<Stream>,
+}
+
+impl Writing {
+    /// Whether it goes on when `process` of `node` gives a lock back. Readers do that too, and so does a writer that has lost.
+    fn outlasts(&self, node: NodeIndex, process: i32) -> bool {
+        let is_alive = || linux::inspect::processes().iter().any(|one| one.number == self.process);
+        (self.access.node, self.process) != (node, process) && sim::control::on(self.access.node, is_alive)
+    }
 }
 
 #[derive(Default)]
@@ -251,7 +260,9 @@ impl Wire {
             {
                 None
             }
-            Action::WriteLock(at) if at == writer => self.asks_to_write(access, &name).map(Hold::Before),
+            Action::WriteLock(at) if at == writer => {
+                self.asks_to_write(access, process, &name).map(Hold::Before)
+            }
             Action::WriteLocked(at) if at == writer => {
                 let (writing, mut local) =
                     (self.disks.waiting.remove(&(node, thread))?, self.local.borrow_mut());
@@ -267,6 +278,9 @@ impl Wire {
                     !self.disks.logged.contains(&id) && [0, PENDING].contains(&at)
                 } =>
             {
+                if self.disks.writing.get(&id)?.0.outlasts(node, process) {
+                    return None;
+                }
                 let (writing, before) = self.disks.writing.remove(&id)?;
                 self.local.borrow_mut().locked.remove(&id);
                 let after = self.local.borrow_mut().databases.get_mut(&id)?.read().unwrap_or_default();
@@ -306,6 +320,7 @@ impl Wire {
     fn asks_to_write(
         &mut self,
         access @ Access { node, thread, .. }: Access,
+        process: i32,
         database: &str,
     ) -> Option<Stream> {
         // After a crash, a new thread has the number of the one that was held.
@@ -325,7 +340,7 @@ impl Wire {
             // Only a change is work. A worker may take the lock for each look.
             self.last_step_ns = last_step_ns;
         }
-        self.disks.waiting.insert((node, thread), Writing { step, logged, access, gate });
+        self.disks.waiting.insert((node, thread), Writing { step, logged, access, process, gate });
         gate
     }
 
