@@ -461,7 +461,11 @@ fn a_million_rows_are_judged_and_restored() {
 #[ignore = "needs MariaDB"]
 fn a_large_table_of_mariadb_is_judged_and_restored() {
     let (stock, only) = (system("stock"), survive(&["equal requests come at once"]));
-    let words = ["+1 row in db.items; -1 row in db.items", "and no primary key: db.events", "no finding\n"];
+    let words = [
+        "+1 row in db.items; -1 row in db.items",
+        "and no primary key: db.events",
+        "no finding; 3 questions not judged\n",
+    ];
     run(&stock, &[], &only, 0, &words);
     let unlocked = [("SALE", "select pieces into @pieces from items where id = 7")];
     run(&stock, &unlocked, &only, 1, &["db.items, row 7: pieces is 9 instead of 8"]);
@@ -489,5 +493,11 @@ fn a_walk_through_a_graphql_schema_ends_in_a_recording() {
     let again = ["record", "--set=workload.description=walk.hurl"];
     run(&shelf, &[("HURL_VARIABLE_password", "correct-horse-7")], &again, 0, &words);
     run(&shelf, &[], &only, 0, &["no finding\n"]);
-    run(&shelf, &[("BUGS", "lost-update")], &only, 1, &["shelf.db.loans has a new row twice"]);
+    run(
+        &shelf,
+        &[("BUGS", "lost-update")],
+        &only,
+        1,
+        &["shelf.db.books, row 1: copies is 993 instead of 986"],
+    );
 }
