@@ -2,6 +2,7 @@
 //! and <https://docs.nats.io/reference/reference-protocols/nats_api_reference>.
 
 mod operations;
+mod pulls;
 mod stream;
 
 pub(super) use stream::{read_copies, read_replicas, record_caveat};
@@ -108,12 +109,14 @@ impl Broker for Connection {
             self.set_up().await?;
         }
         let subject = format!("$JS.API.CONSUMER.MSG.NEXT.{QUEUE}.{CONSUMER}");
+        let pull = pulls::Pull;
         let Message { reply, status, body } = self.request(&subject, r#"{"batch":1,"no_wait":true}"#).await?;
+        let delivered = Delivered::of(&reply);
+        let was_taken = pull.answer(delivered.as_ref().map(|delivered| delivered.position));
         match status {
             Some(404 | 408) => Ok(None),
             Some(status) => Err(Trouble::Unavailable(Why::status(status, "from the consumer of JetStream"))),
             None => {
-                let delivered = Delivered::of(&reply);
                 if let Some(Delivered { position, .. }) = delivered.as_ref().filter(|_| self.settings.rereads)
                 {
                     let entries = vec![Entry::new(*position, value::owner(&body, self.settings.value_bytes))];
@@ -123,8 +126,9 @@ impl Broker for Connection {
                         entries,
                     });
                 }
-                let is_redelivered =
-                    delivered.is_none_or(|delivered| self.has_forgotten(&delivered) || delivered.times != 1);
+                let is_redelivered = delivered
+                    .is_none_or(|delivered| self.has_forgotten(&delivered) || delivered.times != 1)
+                    || was_taken;
                 Ok(Some(Delivery { queue: QUEUE.to_owned(), body, is_redelivered, receipt: reply }))
             }
         }
