@@ -59,4 +59,10 @@ mod tests {
         drop(Pull);
         assert_eq!(late(&[6, 7, 6]), [false, false, false]);
     }
+
+    #[test]
+    fn two_pulls_without_an_answer_explain_two_late_messages_and_no_third() {
+        drop([Pull, Pull]);
+        assert_eq!([4, 3, 2, 1].map(|at| Pull.answer(Some(at))), [false, false, true, true]);
+    }
 }
