@@ -6,11 +6,17 @@ fn differs(kind: &str, what: &str, context: String) {
     static COUNT: std::sync::atomic::AtomicUsize = std::sync::atomic::AtomicUsize::new(0);
     let place = std::panic::Location::caller();
     let file = place.file().rsplit('/').next().unwrap();
-    // A result must fit on a line of .ci/released.toml.
-    let (what, whole) = if kind == "result" && what.len() > 200 { ("long values differ", what) } else { (what, "") };
+    // A result must fit on a line of .ci/released.toml. With the digest, its entry allows no other values.
+    let short = format!("long values differ, digest {:016x}", digest(what));
+    let (what, whole) = if kind == "result" && what.len() > 200 { (&*short, what) } else { (what, "") };
     println!("\n@{kind} {file}:{}: {}\n{whole}{context}", place.line(), what.replace('\n', " "));
     // An assertion may be all that ends a loop.
     std::assert!(COUNT.fetch_add(1, std::sync::atomic::Ordering::Relaxed) < 100);
+}
+
+/// FNV-1a, since std's hasher may change with the version of Rust.
+fn digest(text: &str) -> u64 {
+    text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3))
 }
 
 /// A condition that looks for words in a text is about wording. One that forbids them, such as a secret, is a result.
