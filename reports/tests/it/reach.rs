@@ -121,6 +121,78 @@ fn php_is_measured() {
     }
 }
 
+/// A project whose `command` runs one of the loaders in `tests/files/reach`, which gets no change.
+fn with_loader(file: &str, loader: &str, command: &str) -> Project {
+    Project::new(file, command, &format!(r#"cp "$FILES/{loader}" ."#))
+}
+
+#[test]
+fn node_is_measured_however_a_loader_compiles_the_text() {
+    needs_programs!();
+    if has("node") {
+        for way in ["script", "context", "parameters", "function", "eval"] {
+            with_loader("shop.js", "loader.js", &format!("node loader.js {way}"))
+                .assert_shop("shop.js", [3, 8, 16]);
+        }
+    }
+}
+
+#[test]
+fn a_file_that_a_loader_rewrites_is_not_measured_and_one_that_it_ignores_is_unreached() {
+    needs_programs!();
+    if has("node") {
+        let project = with_loader("shop.js", "loader.js", "node loader.js rewritten");
+        let words = ["whether it runs: app/shop.js\n", "app/unused.js:1, in a file that no program loads"];
+        project.run(&format!("echo 'unused();' >app/unused.js; {RECORD}"), 0, &words);
+        let project = with_loader("shop.js", "loader.js", "node loader.js moved");
+        project.run(RECORD, 0, &["has this version: app/shop.js\n"]);
+    }
+}
+
+#[test]
+fn python_that_a_program_compiles_itself_is_not_measured() {
+    needs_programs!();
+    let build =
+        r#"ln -s . link; echo 'exec(compile(open("link/shop.py").read(), "shop.py", "exec"))' >main.py"#;
+    let project = Project::new("shop.py", "python3 -S main.py", build);
+    let words = ["? changes in 1 file aren't measured\n", "whether it runs: app/shop.py\n"];
+    project.run(RECORD, 0, &words);
+    project.run(&format!("{RECORD} --set workload.require=reach=1%"), 1, &["app/shop.py isn't measured"]);
+}
+
+#[test]
+fn a_library_that_is_only_read_is_not_measured_and_fails_no_required_share() {
+    needs_programs!();
+    let script = format!(
+        r"echo 'def tax(): return 2' >app/site-packages/taxes.py; sed s/2/1/ app/site-packages/taxes.py >../old/app/site-packages/taxes.py
+        printf '\n# @run web: cat site-packages/taxes.py\n' >>requests.hurl; {RECORD} --set workload.require=reach=1%"
+    );
+    Project::bank().run(&script, 0, &["reads the library's file", "taxes.py"]);
+}
+
+#[test]
+fn evaluated_ruby_is_measured_unless_it_has_a_wrapper() {
+    needs_programs!();
+    if has("ruby") {
+        let project = |text: &str| {
+            let build = format!(r#"echo 'instance_eval({text}, "shop.rb")' >main.rb"#);
+            Project::new("shop.rb", "ruby --disable-gems main.rb", &build)
+        };
+        project(r#"File.read("shop.rb")"#).assert_shop("shop.rb", [3, 7, 16]);
+        project(r#"10.chr + File.read("shop.rb")"#).run(RECORD, 0, &["whether it runs: app/shop.rb\n"]);
+    }
+}
+
+#[test]
+fn evaluated_php_is_measured() {
+    needs_programs!();
+    if has("php") {
+        let build = r#"echo '<?php eval(substr(file_get_contents("shop.php"), 5));' >main.php"#;
+        Project::new("shop.php", "php -n -S 0.0.0.0:8000 main.php", build)
+            .assert_shop("shop.php", [4, 9, 20]);
+    }
+}
+
 #[test]
 fn further_conditions_and_empty_functions_of_php_count() {
     needs_programs!();

@@ -122,8 +122,12 @@ pub enum Obstacle {
     NoProbe,
     /// No program can be traced back to this source.
     NoMap,
+    /// A program reads it, and no probe sees it compiled.
+    OnlyRead,
     /// Its lines are too long to mean anything.
     Minified,
+    /// The same as [`Self::OnlyRead`] for a library, which no required share includes.
+    LibraryOnlyRead,
     /// It isn't text.
     Binary,
     /// It is a template, a setting, or code of another runtime.

@@ -212,17 +212,22 @@ impl Tally<'_> {
             edit.source.nodes.iter().any(|node| self.coverage.runtimes.contains(&(edit.runtime, *node)));
         let is_bundle = |index: &usize| all[*index].is_minified && !all[*index].source.is_library;
         let may_be_bundled = edit.runtime == Runtime::Node && self.coverage.outlines.keys().any(is_bundle);
+        let is_read = self.coverage.opened.contains(&source);
         if self.coverage.unreadable.contains(&source) {
             self.reach.skip(
                 edit,
                 if edit.runtime == Runtime::Node { Obstacle::NoMap } else { Obstacle::OtherKind },
             );
+        } else if edit.source.is_library && is_read && has_probe {
+            self.reach.skip(edit, Obstacle::LibraryOnlyRead);
         } else if edit.source.is_library {
             self.reach.unknown.extend(edit.roles.iter().filter(|_| !has_probe).cloned());
         } else if !has_probe {
             self.reach.skip(edit, Obstacle::NoProbe);
         } else if edit.is_compiled() || may_be_bundled {
             self.reach.skip(edit, Obstacle::NoMap);
+        } else if is_read {
+            self.reach.skip(edit, Obstacle::OnlyRead);
         } else {
             let lines = edit.source.lines.clone();
             self.reach.lines += lines.len();

@@ -1,7 +1,8 @@
 //! Finds out which of some lines of source code run in unmodified programs.
 //!
-//! A probe knows a file by its name and content, wherever a program has it. It tells the functions and statements around the wanted
-//! lines, and then each statement that runs, once until [`rearm`]. As with stacks, such a run has another history: never judge it.
+//! A probe knows a file by its name and content, wherever a program has it. Node's also knows it by its text within any script.
+//! It tells the functions and statements around the wanted lines, and then each statement that runs, once until [`rearm`].
+//! As with stacks, such a run has another history: never judge it.
 
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -89,6 +90,8 @@ pub struct Coverage {
     pub generated: BTreeSet<usize>,
     /// Those that a program has loaded, and that its probe can't follow.
     pub unreadable: BTreeSet<usize>,
+    /// Those that any program has opened. Without an outline, it may have run them in a way that no probe sees.
+    pub opened: BTreeSet<usize>,
     /// The true times at which a statement has run, each with the index of its node.
     pub hits: BTreeMap<Statement, Vec<(u64, usize)>>,
 }

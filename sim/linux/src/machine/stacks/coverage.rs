@@ -18,7 +18,9 @@ mod php;
 
 use super::{DESCRIPTOR, install, now_ns};
 use crate::Program;
-use crate::machine::disk::Disk;
+use crate::machine::disk::names::HERE;
+use crate::machine::disk::paths::Resolved;
+use crate::machine::disk::{Disk, read};
 use crate::machine::errno::Answer;
 use crate::machine::page::{LINE_TRAP, call, notice};
 use crate::machine::process::thread::{Call, Reply, Thread};
@@ -31,6 +33,8 @@ use std::rc::Rc;
 
 /// Has a line for each source: its index, its checksum, its wanted lines, and its path.
 const LIST: &str = "/.hogwash-probes/wanted";
+/// Has the index and the text of each source for Node, with a zero byte after both.
+const TEXTS: &str = "/.hogwash-probes/texts";
 const PROBES: [&str; 3] =
     [include_str!("coverage/probe.py"), include_str!("coverage/probe.js"), include_str!("coverage/probe.rb")];
 /// A checksum is a file's content as one number, modulo this prime. Each probe can compute that without a library.
@@ -73,6 +77,19 @@ fn common_names(one: &str, other: &str) -> usize {
     one.rsplit('/').zip(other.rsplit('/')).take_while(|(one, other)| one == other).count()
 }
 
+/// The one of `sources` that the file at `path` is. Calls `content` only if the name fits.
+fn source_at<'a>(
+    path: &str,
+    sources: &[(usize, &'a Source)],
+    content: impl FnOnce() -> Option<Vec<u8>>,
+) -> Option<(usize, &'a Source)> {
+    let named = || sources.iter().filter(|(_, source)| common_names(path, &source.path) > 0);
+    named().next()?;
+    let content = content()?;
+    let equal = named().filter(|(_, source)| source.content == content);
+    equal.max_by_key(|(_, source)| common_names(path, &source.path)).copied()
+}
+
 pub(in crate::machine) fn add_probes(program: &mut Program, disk: &Disk, node: usize) {
     let line = |(index, source): &(usize, &Source)| {
         let checksum = source.content.iter().fold(0, |sum, byte| (sum * 256 + u64::from(*byte)) % MODULUS);
@@ -80,7 +97,12 @@ pub(in crate::machine) fn add_probes(program: &mut Program, disk: &Disk, node: u
         format!("{index}\t{checksum}\t{lines}\t{}\n", source.path.replace(char::is_control, " "))
     };
     let list = with_sources(node, |sources| String::from_iter(sources.iter().map(line)));
-    if disk.replace_text(LIST, &list).is_ok() {
+    let text = |(index, source): &(usize, &Source)| {
+        let is_script = Runtime::of(&source.path) == Some(Runtime::Node) && !source.content.contains(&0);
+        is_script.then(|| format!("{index}\0{}\0", String::from_utf8_lossy(&source.content)))
+    };
+    let texts = with_sources(node, |sources| String::from_iter(sources.iter().filter_map(text)));
+    if disk.replace_text(LIST, &list).is_ok() && disk.replace_text(TEXTS, &texts).is_ok() {
         install(&PROBES, program, disk);
         jvm::add_agent(program, disk, node);
     }
@@ -119,14 +141,30 @@ impl Thread {
                 let probed = self.probed(std::mem::take);
                 return self.answer(call).await.inspect_err(|_| self.probed(|own| *own = probed));
             }
-            _ => self.watch_php(call),
+            call::open => drop(self.note_opened(HERE, args[0])),
+            call::openat => drop(self.note_opened(args[0], args[1])),
+            _ => {}
         }
+        self.watch_php(call);
         self.set_traps();
         let answer = self.answer(call).await;
         if !self.is_over() && self.probed(|probed| probed.round) != ROUND.get() {
             self.arm();
         }
         answer
+    }
+
+    fn note_opened(&self, folder: u64, name: u64) -> Option<()> {
+        Runtime::of(&self.text(name).ok()?)?;
+        let path = self.named(folder, name).ok()?;
+        let content = || match self.find(&path, true).ok()? {
+            Resolved::Disk(canonical) => Some(crate::files::get(&canonical)?.content.to_vec()),
+            Resolved::Machine(real) => read(&real).ok(),
+            Resolved::Nothing(_) => None,
+        };
+        let index =
+            with_sources(self.process.host.me, |sources| Some(source_at(&path, sources, content)?.0))?;
+        with_coverage(|coverage| coverage.opened.extend([index]))
     }
 
     fn probed<T>(&self, use_it: impl FnOnce(&mut Probed) -> T) -> T {

@@ -1,6 +1,6 @@
 //! Marks the wanted statements of PHP, which has no hook for lines. When it opens such a file, the node's copy gets a call before each.
 
-use super::{common_names, narrow, with_sources};
+use super::{narrow, source_at, with_sources};
 use crate::machine::disk::names::HERE;
 use crate::machine::disk::read;
 use crate::machine::page::call;
@@ -44,16 +44,13 @@ impl Thread {
             self.probed(|probed| probed.is_php = true);
         }
         with_sources(host.me, |sources| {
-            let named = || sources.iter().filter(|(_, source)| common_names(&path, &source.path) > 0);
-            named().next()?;
-            let content = crate::files::get(&path)?.content;
-            let equal = named().filter(|(_, source)| source.content[..] == content[..]);
-            let (index, source) = equal.max_by_key(|(_, source)| common_names(&path, &source.path))?;
+            let (index, source) =
+                source_at(&path, sources, || Some(crate::files::get(&path)?.content.to_vec()))?;
             let marked =
-                marked(*index, source).filter(|(text, _)| host.disk.replace_text(&path, text).is_ok());
+                marked(index, source).filter(|(text, _)| host.disk.replace_text(&path, text).is_ok());
             with_coverage(|coverage| match marked {
-                Some((_, outline)) => coverage.outlines.extend([(*index, outline)]),
-                None => coverage.unreadable.extend([*index]),
+                Some((_, outline)) => coverage.outlines.extend([(index, outline)]),
+                None => coverage.unreadable.extend([index]),
             })
         })
     }

@@ -1,6 +1,6 @@
 // Tells hogwash which of the wanted lines run, also through source maps. Each such statement gets a breakpoint; no port is opened.
 "use strict";
-const { readFileSync, writeSync } = require("fs");
+const { readFileSync, statSync, writeSync } = require("fs");
 const { SourceMap } = require("module");
 const path = require("path");
 const { setTimeout } = require("timers");
@@ -14,6 +14,8 @@ const REARM_MS = 5;
 // After this many hits, its breakpoint is away for the rest of that time, so that a loop stays fast.
 const HITS_MAX = 20;
 const NO_CODE = /^(Block|Empty|Labeled|Try|DoWhile)Statement$/;
+// A compiler that keeps each line in its place may still add this many.
+const ADDED_LINES_MAX = 2;
 
 // By the name of a file, its sources.
 const wanted = new Map();
@@ -22,6 +24,8 @@ const marks = [];
 let spent = [];
 let session;
 let acorn;
+// Each source with its code. Only a script that is no file needs them.
+let codes;
 
 const tell = (text) => writeSync(DESCRIPTOR, text);
 const has = (source, first, last) => source.lines.some((line) => first <= line && line <= last);
@@ -33,12 +37,21 @@ function post(method, parameters) {
   return answer;
 }
 
-function read(file) {
+// Returns `undefined` if `action` throws.
+function attempt(action) {
   try {
-    return readFileSync(file);
+    return action();
   } catch {
     return undefined;
   }
+}
+
+const read = (file) => attempt(() => readFileSync(file));
+
+// The number of names at the end of `file` that the path of `source` has too.
+function commonNames(source, file) {
+  const names = file.split("/").reverse();
+  return [...source.path.split("/").reverse(), null].findIndex((name, index) => name !== names[index]);
 }
 
 // The wanted source that `file` is. An image may lack the sources that its maps name: then the path `within` the project decides.
@@ -49,9 +62,68 @@ function sourceOf(file, text, within) {
   const contents = typeof text === "string" ? [Buffer.from(text), Buffer.from(`\ufeff${text}`)] : [read(file)].filter(Boolean);
   const sums = contents.map((content) => content.reduce((sum, byte) => (sum * 256 + byte) % MODULUS, 0));
   const equal = named.filter((one) => (sums.length ? sums.includes(one.checksum) : within && one.path.endsWith(`/${within}`)));
-  const names = file.split("/").reverse();
-  const common = (one) => [...one.path.split("/").reverse(), null].findIndex((name, index) => name !== names[index]);
-  return equal.sort((one, other) => common(other) - common(one))[0];
+  return equal.sort((one, other) => commonNames(other, file) - commonNames(one, file))[0];
+}
+
+const withPlainBreaks = (text) => text.replace(/\r\n/g, "\n");
+
+// The line and column at which `text` ends.
+function endOf(text) {
+  const lines = text.split(/[\n\r\u2028\u2029]/);
+  return { line: lines.length, column: lines[lines.length - 1].length };
+}
+
+// The part of a file that every loader keeps, and its position. A byte order mark counts as white space.
+function codeOf(content) {
+  const text = withPlainBreaks(content);
+  const [head] = /^\ufeff?(#!.*)?\s*/.exec(text);
+  return { code: text.slice(head.length).trimEnd(), origin: endOf(head.replace("\ufeff", "")) };
+}
+
+// A function from a position in a script to that in a file, whose code is at `offset` of its `text`. A wrapper has none.
+function unwrapped(text, offset, { code, origin }) {
+  const [start, end] = [offset, offset + code.length].map((length) => endOf(text.slice(0, length)));
+  const isBefore = (one, other) => (one.line - other.line || one.column - other.column) < 0;
+  return ({ line, column }) => {
+    if (isBefore({ line, column }, start) || !isBefore({ line, column }, end)) return undefined;
+    return { line: line - start.line + origin.line, column: line === start.line ? column - start.column + origin.column : column };
+  };
+}
+
+function readCodes() {
+  const fields = readFileSync(`${__dirname}/texts`, "utf8").split("\0");
+  const texts = new Map(fields.flatMap((field, at) => (at % 2 ? [[fields[at - 1], field]] : [])));
+  const all = [...wanted.values()].flat().map((source) => ({ source, ...codeOf(texts.get(source.index) ?? "") }));
+  return all.filter(({ code }) => code);
+}
+
+// Like `mapped`, for the wanted sources whose code is in a script's `text`. Its `url` only tells equal files apart.
+function embedded(text, url) {
+  codes = codes ?? readCodes();
+  const found = codes.filter(({ code }) => text.includes(code));
+  // A short file may be a part of a long one.
+  found.sort((one, other) => other.code.length - one.code.length || commonNames(other.source, url) - commonNames(one.source, url));
+  const parts = [];
+  for (const one of found) {
+    for (let start = text.indexOf(one.code); start >= 0; start = text.indexOf(one.code, start + one.code.length)) {
+      const end = start + one.code.length;
+      if (parts.some((other) => other.start < end && start < other.end)) continue;
+      parts.push({ source: one.source, start, end, inFile: unwrapped(text, start, one) });
+    }
+  }
+  const locate = (position) => {
+    const part = parts.find(({ inFile }) => inFile(position));
+    return part ? { source: part.source, line: part.inFile(position).line } : {};
+  };
+  return parts.length ? { sources: new Set(parts.map(({ source }) => source)), locate } : undefined;
+}
+
+// Whether a loader that has rewritten a file's `content` to `text` has left the lines in their places.
+function keepsLines(content, text) {
+  const [before, after] = [content, text].map((one) => one.split("\n").map((line) => line.trim()));
+  const equal = (shift) => before.filter((line, index) => line && line === after[index + shift]).length;
+  const shifts = Array.from({ length: ADDED_LINES_MAX }, (_, index) => [index + 1, -index - 1]).flat();
+  return Math.abs(before.length - after.length) <= ADDED_LINES_MAX && shifts.every((shift) => equal(shift) < equal(0));
 }
 
 // The wanted sources in a script's map, and a function from a position in the script to its source and line.
@@ -102,10 +174,12 @@ function arm(mark) {
   mark.id = mark.id ?? post("setBreakpoint", { location: mark.location, condition })?.breakpointId;
 }
 
-function watch({ scriptId, isModule }, { sources, locate }, isMain) {
+function watch({ scriptId, isModule, hasSourceURL, startLine, startColumn }, text, { sources, locate }, isMain) {
   const functions = [];
   const byPlace = new Map();
-  const at = ({ line, column }) => ({ scriptId, lineNumber: line - 1, columnNumber: column });
+  // The debugger counts from a loader's `lineOffset` and `columnOffset`, unless a comment names the script.
+  const [lineOffset, columnOffset] = hasSourceURL ? [0, 0] : [startLine, startColumn];
+  const at = ({ line, column }) => ({ scriptId, lineNumber: lineOffset + line - 1, columnNumber: line === 1 ? columnOffset + column : column });
   // A bracket that a compiler has added has no line.
   const lastLine = (node, source) => {
     const end = locate({ line: node.loc.end.line, column: node.loc.end.column - 1 });
@@ -156,7 +230,7 @@ function watch({ scriptId, isModule }, { sources, locate }, isMain) {
   };
   const [source] = sources;
   if (isMain && sources.size === 1) functions.push({ source, first: TOP_LEVEL, last: source.lines[source.lines.length - 1], name: "", statements: [] });
-  visit(parse(post("getScriptSource", { scriptId }).scriptSource, isModule), undefined, functions[0], "");
+  visit(parse(text, isModule), undefined, functions[0], "");
   byPlace.forEach(arm);
   for (const one of sources) {
     const own = functions.filter(({ source }) => source === one);
@@ -164,27 +238,38 @@ function watch({ scriptId, isModule }, { sources, locate }, isMain) {
   }
 }
 
-function parsed({ params: script }) {
-  if (!/^(\/|file:\/\/\/)/.test(script.url)) return;
-  let file;
-  let map;
-  try {
-    file = script.url.startsWith("file:") ? fileURLToPath(script.url) : script.url;
-    // A package is best read as it is installed.
-    if (script.sourceMapURL && !file.includes("/node_modules/")) map = mapped(file, script.sourceMapURL);
-  } catch {
-    // The generated file is all there is.
+// The wanted sources in a script: those of the `file` that it is named after, or else those whose code it has.
+function identify(script, text, file, source, map) {
+  const content = file && read(file)?.toString();
+  const own = codeOf(content ?? "");
+  const offset = own.code ? text.indexOf(own.code) : -1;
+  const whole = map ?? (source && { sources: new Set([source]), locate: ({ line }) => ({ source, line }) });
+  // A map that the loader has added is of the whole script.
+  if (offset >= 0 && (!map || content.includes(script.sourceMapURL))) {
+    const inFile = unwrapped(text, offset, own);
+    return whole && { ...whole, locate: (position) => (inFile(position) ? whole.locate(inFile(position)) : {}) };
   }
+  return map || (source && keepsLines(content, text)) ? whole : embedded(text, script.url);
+}
+
+function parsed({ params: script }) {
+  if (script.url.startsWith("node:")) return;
+  const file = script.url.startsWith("/") ? script.url : attempt(() => fileURLToPath(script.url));
+  // A package is best read as it is installed.
+  const hasMap = file && script.sourceMapURL && !file.includes("/node_modules/");
+  const map = hasMap ? attempt(() => mapped(file, script.sourceMapURL)) : undefined;
   const source = file && sourceOf(file);
-  if (!map && !source) return;
-  const watched = map ?? { sources: new Set([source]), locate: ({ line }) => ({ source, line }) };
+  // Most scripts are other files, loaded as they are.
+  if (file && !map && !source && attempt(() => statSync(file).size === script.length)) return;
+  let watched = map;
   try {
-    // A loader may have compiled it without a map, and moved its lines.
-    if (!map && Math.abs(read(file).toString().split("\n").length - 1 - script.endLine) > 2) throw new RangeError();
-    watch(script, watched, [process.argv[1], process.mainModule?.filename].includes(file));
-    if (source && !watched.sources.has(source)) tell(`generated\t${source.index}\n`);
+    const text = withPlainBreaks(post("getScriptSource", { scriptId: script.scriptId }).scriptSource);
+    watched = identify(script, text, file, source, map);
+    const isMain = (map || source) && [process.argv[1], process.mainModule?.filename].includes(file);
+    if (watched) watch(script, text, watched, isMain);
+    if (source && !watched?.sources.has(source)) tell(`${map ? "generated" : "unreadable"}\t${source.index}\n`);
   } catch {
-    for (const { index } of watched.sources) tell(`unreadable\t${index}\n`);
+    for (const { index } of watched?.sources ?? []) tell(`unreadable\t${index}\n`);
   }
 }
 

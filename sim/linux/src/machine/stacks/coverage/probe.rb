@@ -18,12 +18,15 @@ module HogwashProbe
     $VERBOSE = verbose
   end
 
-  def self.compiled(code)
+  # `evaluated` is the string of an `eval`. Its lines are the file's only if it is that file, from line 1.
+  def self.compiled(code, evaluated)
     path = code.absolute_path || code.path
     named = @wanted[File.basename(path).b]
     return unless named && File.file?(path)
 
     content = File.binread(path)
+    return if evaluated && (evaluated.b != content || code.first_lineno != 1)
+
     checksum = (content.unpack1("H*").hex % MODULUS).to_s
     common = ->(one) { one[3].split("/").reverse.zip(path.b.split("/").reverse).take_while { |own, other| own == other }.size }
     source, _, lines = named.select { |one| one[1] == checksum }.max_by(&common)
@@ -108,7 +111,7 @@ module HogwashProbe
 
   begin
     TracePoint.new(:script_compiled) do |point|
-      compiled(point.instruction_sequence) unless point.eval_script
+      compiled(point.instruction_sequence, point.eval_script)
     rescue StandardError
       @wanted[File.basename(point.instruction_sequence.path).b]&.each { |source, *| tell("unreadable\t#{source}\n") }
     end.enable
