@@ -21,8 +21,10 @@ impl Release {
     pub const V0_9: Self = Self { major: 0, minor: 9 };
     /// 0.10.0.
     pub const V0_10: Self = Self { major: 0, minor: 10 };
+    /// 0.11.0.
+    pub const V0_11: Self = Self { major: 0, minor: 11 };
     /// The release whose checks this build has. Between two releases, that is the next one.
-    pub const CURRENT: Self = Self::V0_10;
+    pub const CURRENT: Self = Self::V0_11;
 }
 
 impl fmt::Display for Release {

@@ -352,7 +352,7 @@ kinds! {
     }
     Comparison {
         Unsynced "power-losses" [PowerLosses] V0_9
-            "The operation no longer syncs its commit before it answers.";
+            "The operation no longer syncs its commit or its files before it answers.";
         Slower "latency" [Overload] V0_9
             "The operation takes over three times as long, and over a second.",
             keeps_own_word: true;

@@ -60,7 +60,7 @@ pub use scripts::matching;
 use serde::Serialize;
 use settings::setting;
 pub use settings::{
-    COMPARED, RUN_NS, START_DATE, WITH_ERRORS, accepted_by, has_past, recording_variables, revise,
+    COMPARED, RUN_NS, START_DATE, WITH_ERRORS, WITH_SYNCS, accepted_by, has_past, recording_variables, revise,
 };
 use sim::history::Fact;
 use sim::plan::Plan;

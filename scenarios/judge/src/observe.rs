@@ -158,7 +158,8 @@ impl Application {
     /// The error that a server has logged `since` then, if the run is compared with another version's.
     pub(crate) fn compared_error(&self, since: Duration) -> Option<String> {
         use crate::{programs, settings};
-        (self.deployment.setting(settings::COMPARED) == settings::WITH_ERRORS).then_some(())?;
+        let compared = self.deployment.setting(settings::COMPARED);
+        [settings::WITH_ERRORS, settings::WITH_SYNCS].contains(&compared).then_some(())?;
         let nodes = programs::nodes().into_iter();
         let mut servers = nodes.filter(|node| programs::kind(*node) == Some(crate::service::Kind::Server));
         servers.find_map(|node| {

@@ -20,8 +20,10 @@ pub(crate) const CHANGE: &str = "workload.change";
 pub const START_DATE: &str = "workload.start-date";
 /// The setting of the runs that are compared with those of another version, and record more for that.
 pub const COMPARED: &str = "workload.compared";
-/// Its value. In the plans of 0.9.0 it is `true`, and their races don't record the programs' errors.
+/// Its value in the plans of 0.10.0. In those of 0.9.0 it is `true`, and their races don't record the programs' errors.
 pub const WITH_ERRORS: &str = "with-errors";
+/// Its value today. The recording then also tells which files are synced.
+pub const WITH_SYNCS: &str = "with-syncs";
 /// The setting that lets stored plans replay as they did, and its value from which a system has a past and a future.
 const REVISION: &str = "workload.revision";
 pub(crate) const WITH_PAST: u64 = 5;

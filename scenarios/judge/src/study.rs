@@ -66,6 +66,9 @@ pub struct Footprint {
     pub is_cached: Option<bool>,
     /// Whether its commit is synced before its answer; `None` if it makes none to SQLite.
     pub is_synced: Option<bool>,
+    /// By folder that it writes to, whether all those files are synced before its answer.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub synced_folders: BTreeMap<String, bool>,
 }
 
 impl Study {

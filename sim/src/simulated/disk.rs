@@ -86,6 +86,8 @@ pub(crate) struct Disk {
     handles: BTreeMap<Handle, Inode>,
     /// Syncs in progress and their end, in order.
     syncs: VecDeque<(u64, Target)>,
+    /// When the latest sync has ended.
+    synced_ns: Option<u64>,
     last_handle: u64,
     /// Counts power losses, after which the cache is empty.
     cycle: u32,
@@ -122,6 +124,7 @@ impl Disk {
             used_bytes: 0,
             handles: BTreeMap::new(),
             syncs: VecDeque::new(),
+            synced_ns: None,
             last_handle: 0,
             cycle: 1,
             rng: power,
@@ -562,6 +565,40 @@ mod tests {
         assert!(most_bytes <= 8192 * 360, "{most_bytes}");
         let unsynced = disk.tree.contents().filter(|content| content.unsynced_since_ns.is_some());
         assert!(unsynced.count() <= 360);
+    }
+
+    #[test]
+    fn a_renamed_file_counts_as_synced_only_after_the_syncs_of_its_content_and_of_its_name() {
+        const SECOND_NS: u64 = 1_000_000_000;
+        for file_system in [FileSystem::Posix, FileSystem::Ext4] {
+            for (syncs_content, syncs_name) in [(true, true), (true, false), (false, true), (false, false)] {
+                let mut disk = Disk::new(&DiskPlan::default(), Stream::named(1, "disk"));
+                disk.set_file_system(file_system);
+                write_file(&mut disk, "/draft", 3000, 1);
+                if syncs_content {
+                    let file = disk.open("/draft", Opening::default(), 1).result.unwrap();
+                    disk.sync(file, false, 1).result.unwrap();
+                }
+                disk.write_back(SECOND_NS);
+                disk.rename("/draft", "/note", SECOND_NS).result.unwrap();
+                if syncs_name {
+                    disk.sync_directory("/", SECOND_NS).result.unwrap();
+                }
+                let case = format!("{file_system:?} {syncs_content} {syncs_name}");
+                assert!(!disk.has_synced("/note", 0, SECOND_NS), "a sync takes time: {case}");
+                assert_eq!(disk.has_synced("/note", 0, 2 * SECOND_NS), syncs_content && syncs_name, "{case}");
+                assert_eq!(disk.has_synced("/draft", 0, 2 * SECOND_NS), syncs_name, "{case}");
+            }
+        }
+    }
+
+    #[test]
+    fn what_is_written_back_in_time_does_not_count_as_synced() {
+        let mut disk = Disk::new(&DiskPlan::default(), Stream::named(1, "disk"));
+        write_file(&mut disk, "/note", 3000, 1);
+        disk.write_back(2 * WRITE_BACK_AGE_NS);
+        assert!(!disk.has_synced("/note", 0, 2 * WRITE_BACK_AGE_NS));
+        assert_eq!(disk.power_loss(2 * WRITE_BACK_AGE_NS, Appends::Usual).0, 0);
     }
 
     #[test]

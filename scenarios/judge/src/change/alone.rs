@@ -45,8 +45,8 @@ fn of_value((subject, one): (String, Deviation)) -> Finding {
 pub(super) struct Alone<'a> {
     pub(super) book: &'a Book,
     outcomes: Vec<(Slot, [&'a Outcome; 3])>,
-    sent: Sent,
-    has_failed_write: bool,
+    pub(super) sent: Sent,
+    pub(super) has_failed_write: bool,
 }
 
 impl<'a> Alone<'a> {
@@ -139,13 +139,13 @@ impl<'a> Alone<'a> {
     }
 
     /// What its reads show, and its calls pass on.
-    fn shown(&self) -> Vec<&'a View> {
+    pub(super) fn shown(&self) -> Vec<&'a View> {
         let reads = self.reads().map(|(_, [_, new, _])| &new.answer);
         reads.chain(self.outcomes.iter().map(|(_, [_, new, _])| &new.outgoing)).collect()
     }
 
     /// The users' rows of the old version, and those of two runs of the new one, at each cut.
-    fn tables(&self) -> impl Iterator<Item = [&'a Tables; 3]> {
+    pub(super) fn tables(&self) -> impl Iterator<Item = [&'a Tables; 3]> {
         let Book { script, old, new, .. } = self.book;
         let [fresh, migrated] = new.as_ref().expect("the new version is judged after its passes");
         let cuts = BTreeSet::from([script.cuts.full, script.cuts.end]).into_iter();

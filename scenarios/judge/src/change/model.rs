@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const SETTING: &str = crate::settings::CHANGE;
 
 /// The [`Change::revision`] of new plans.
-pub const REVISION: u32 = 1;
+pub const REVISION: u32 = 2;
 
 /// A version of the system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -135,7 +135,7 @@ pub struct Unit {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", default)]
 pub struct Change {
-    /// 0 in the plans of 0.9.0, which replay without the later controls and repeats.
+    /// 0 in the plans of 0.9.0, which replay without the later controls and repeats, and 1 in those of 0.10.0.
     pub revision: u32,
     /// All services, changed or not.
     pub units: Vec<Unit>,
@@ -188,6 +188,11 @@ impl Change {
     /// Whether its plan comes from 0.9.0.
     pub(super) fn is_released(&self) -> bool {
         self.revision == 0
+    }
+
+    /// Whether its plan comes from 0.10.0 or earlier.
+    pub(super) fn is_before_0_11(&self) -> bool {
+        self.revision < 2
     }
 
     /// Whether all changed services may stop before any starts.

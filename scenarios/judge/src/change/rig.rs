@@ -436,7 +436,7 @@ impl Rig {
         let group = |unit| Some((unit, self.group(unit, checkpoint?.version)?.clone()));
         self.latest = (0..self.change.units.len()).filter_map(group).collect();
         self.application.set_ahead(Duration::ZERO);
-        self.application.forget_disks();
+        self.application.forget_disks(self.change.is_before_0_11());
         self.commands.reset(checkpoint.map(|checkpoint| checkpoint.version));
         self.forget();
     }

@@ -14,13 +14,15 @@ use super::traffic::Words;
 use super::trials::Trials;
 use super::verdict::merged;
 use super::{
-    Answer, Change, Finding, Harm, Kind, News, Question, StageKind, Unit, Update, Users, Version, tell,
+    Answer, Change, Finding, Harm, Kind, News, Question, StageKind, Unit, Update, Users, Version, filters,
+    folders, tell,
 };
 use crate::observe::{Failure, Shell};
 use crate::settings;
 use Version::{New, Old};
 use catalogue::Kind as QuestionKind;
 use invariants::outcomes::versions::{Sent, Tables, compare_dump};
+use invariants::release::Release;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -150,15 +152,7 @@ pub(super) async fn references(
     let dumps = book.old.dump.take().zip(migrated.dump.take());
     let of_dump = dumps.map(|(before, after)| Ok::<_, String>(of_dump(&before?, &after?, &book.script)));
     tell(&News::Migration(examiner.rig.migration.clone()));
-    for finding in answer.findings.iter_mut().take(1) {
-        let of_proxies = examiner.rig.proxy_lines(&migrated, finding);
-        // A proxy's own health check may be the cause.
-        finding.wrong.extend(if of_proxies.is_empty() {
-            Vec::from_iter(spread(&change, finding))
-        } else {
-            of_proxies
-        });
-    }
+    add_spread(&examiner.rig, &migrated, &mut answer);
     let is_down = migrated.seen.iter().any(|seen| matches!(seen.event, Event::Down(_)))
         || migrated.answers().all(|(_, got)| got.class() > 3);
     if migrated.has_no_request() || is_down && !answer.findings.is_empty() {
@@ -200,7 +194,8 @@ pub(super) async fn references(
     }
     found.extend(new.of_outcomes());
     found.extend(strangers::admitted(&book.script, [&book.strangers, &attempts]));
-    let rest = new.of_rest(&found, |text| examiner.rig.traffic.borrow().with_old_hosts(text));
+    let mut rest = new.of_rest(&found, |text| examiner.rig.traffic.borrow().with_old_hosts(text));
+    rest.extend(beyond_recording(&change, &new, script.as_deref()));
     let drop_accepted = |all: &mut Vec<Finding>| examiner.drop_accepted(all, |one| one);
     let found = unaccepted([found, rest], &answer.findings, &book.script.sent, drop_accepted);
     book.known.extend(found.iter().chain(&answer.findings).filter(|one| one.harm < Harm::Link).cloned());
@@ -212,6 +207,32 @@ pub(super) async fn references(
     examiner.answer(answer);
     examiner.answer(of_install);
     new_book
+}
+
+/// Tells in the first finding of the upgrade how far it gets.
+fn add_spread(rig: &rig::Rig, migrated: &Pass, answer: &mut Answer) {
+    let Some(finding) = answer.findings.first_mut() else { return };
+    let mut lines = rig.proxy_lines(migrated, finding);
+    // A proxy's own health check may be the cause.
+    lines.extend(spread(&rig.change, finding).filter(|_| lines.is_empty()));
+    finding.wrong.extend(lines);
+}
+
+/// The warnings about data that no recorded request reads, or that the recording lacks. `test` is the new version's recording.
+fn beyond_recording(change: &Change, new: &Alone<'_>, test: Option<&Script>) -> Vec<Finding> {
+    if change.is_before_0_11() {
+        return Vec::new();
+    }
+    let mut all = new.of_files();
+    if let Some(test) = test {
+        all.extend(filters::lost([&new.book.script, test]));
+        // Another test may upload other files.
+        all.extend(
+            folders::other_formats([&new.book.script, test]).into_iter().filter(|_| !change.has_new_requests),
+        );
+    }
+    all.iter_mut().for_each(|one| one.stage.since = Some(Release::V0_11));
+    all
 }
 
 /// What the team hasn't accepted of `all` that is found in the new version alone. If none of that fails, nor the `upgrade`,

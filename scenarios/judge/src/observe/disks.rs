@@ -5,6 +5,7 @@ use super::exchange::Exchange;
 use super::step::Kind;
 use super::wire::Wire;
 use crate::requests::{is_read, vary};
+use crate::settings;
 use crate::stores::{files, services};
 use invariants::outcomes::{Change, FILES};
 use sim::history::NodeIndex;
@@ -27,6 +28,12 @@ pub(super) fn watch(wire: &Rc<RefCell<Wire>>, deployment: &Deployment) {
 }
 
 impl Application {
+    /// See [`files::Files::synced`]. Only a comparison with another version needs them.
+    pub(super) fn synced_files(&self, since_ns: u64) -> Option<BTreeSet<(String, String)>> {
+        (self.deployment.setting(settings::COMPARED) == settings::WITH_SYNCS)
+            .then(|| self.wire.borrow().local.borrow().files.synced(since_ns))
+    }
+
     /// From now on, only the `earlier` folders count, and those in which `exchanges` leave something. All others have temporary files or programs.
     pub(super) fn learn_files(&mut self, exchanges: &mut [Exchange], earlier: BTreeMap<String, bool>) {
         let local = self.wire.borrow().local.clone();

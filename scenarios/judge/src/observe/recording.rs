@@ -102,6 +102,7 @@ pub(super) struct Recorder<'a> {
 impl Application {
     /// Waits for the start, and sends the team's requests. `api` has those operations of a description that are known to work.
     pub(crate) async fn record(&mut self, shell: &Shell, api: Option<Api>) -> Result<Recording, Failure> {
+        tracing::info!("the requests are recorded");
         let folders = self.wire.borrow().local.borrow_mut().files.unlearn();
         let notes = self.start().await.map_err(Failure::Down)?;
         self.speed_up_logins().await;
@@ -306,7 +307,7 @@ impl<'a> Recorder<'a> {
         application.wire.borrow_mut().server = None;
         application.park(BTreeSet::new());
         let answer = application.exchange(&request).await;
-        label.took_ns = now_ns() - sent_ns;
+        (label.took_ns, label.synced) = (now_ns() - sent_ns, application.synced_files(sent_ns));
         let (answered, answered_at) = (application.logged(), now());
         application.unpark();
         let response = match answer {

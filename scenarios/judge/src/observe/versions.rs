@@ -29,14 +29,17 @@ impl Application {
         self.wire.borrow_mut().end_idle();
     }
 
-    /// The disks have been replaced.
-    pub(crate) fn forget_disks(&self) {
+    /// The disks have been replaced. A plan that `keeps_files` replays with those of nodes that don't start again.
+    pub(crate) fn forget_disks(&self, keeps_files: bool) {
         let mut wire = self.wire.borrow_mut();
         wire.disks.forget_transactions();
         wire.mails.clear();
         let mut local = wire.local.borrow_mut();
         local.databases.clear();
         local.locked.clear();
+        if !keeps_files {
+            local.files.forget_contents();
+        }
     }
 
     /// If `request` follows a link in a mail, `trace` learns the one that was mailed this time.

@@ -245,9 +245,25 @@ impl Files {
             .then(|| file.table.clone())
     }
 
+    /// The table and name of each file that was changed after `since_ns`, and is synced by now.
+    pub(crate) fn synced(&self, since_ns: u64) -> BTreeSet<(String, String)> {
+        let is_synced = |file: &&File| {
+            file.touched >= Duration::from_nanos(since_ns)
+                && control::on(file.node, || sim::fs::volume::has_synced(&file.path, since_ns))
+        };
+        self.all.values().filter(is_synced).map(|file| (file.table.clone(), file.name.clone())).collect()
+    }
+
     /// Stops to follow the files of a database.
     pub(crate) fn forget(&mut self, node: NodeIndex, path: &str) {
         self.all.remove(&Self::id(node, path));
+    }
+
+    /// All disks have been replaced. A node's files count again once it uses its disk, so another version doesn't seem to have them.
+    pub(crate) fn forget_contents(&mut self) {
+        for file in self.all.values_mut().filter(|file| !file.is_left) {
+            (file.stamp, file.entry, file.row) = (None, None, None);
+        }
     }
 
     /// Stops following the files of a service. Those in a snapshot mustn't look removed.

@@ -4,6 +4,7 @@ use crate::answer::{Answer, Broken, Outcome, seconds};
 use crate::question::Question;
 use catalogue::{Candidate as _, Id, Kind, WORSE};
 use invariants::outcomes::{Reason, accepting};
+use invariants::release::Release;
 use judge::change::{AcceptLines, Accepted, with_fingerprint};
 use judge::{Footprint, Study};
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +20,21 @@ pub(super) struct Operations {
     names: BTreeMap<String, String>,
     /// By table, the columns of the old version.
     columns: BTreeMap<String, BTreeSet<String>>,
+}
+
+/// What an operation has lost even without faults.
+struct Loss {
+    kind: Kind,
+    headline: String,
+    fails: bool,
+    /// The release that first saw it, if that came after its kind.
+    since: Option<Release>,
+}
+
+/// The first folder whose files only the `old` version syncs.
+fn unsynced_folder([old, new]: [&Footprint; 2]) -> Option<&String> {
+    let mut synced = old.synced_folders.iter().filter(|(_, is_synced)| **is_synced).map(|(folder, _)| folder);
+    synced.find(|folder| new.synced_folders.get(*folder) == Some(&false))
 }
 
 /// By its name, or by the method and route of one of its requests.
@@ -112,6 +128,31 @@ impl Operations {
         Some(id.to_string())
     }
 
+    /// The worst in which the recording of the operation `name` has fallen behind the old one.
+    fn loss(&self, name: &str) -> Option<Loss> {
+        let [old, new] = self.both(name)?;
+        // A checkpoint syncs some commits by chance.
+        let was_durable = self.old.values().all(|one| one.is_synced != Some(false));
+        let warning = |kind, headline| Loss { kind, headline, fails: false, since: None };
+        Some(if was_durable && (old.is_synced, new.is_synced) == (Some(true), Some(false)) {
+            let headline = format!("{name} no longer syncs its commit, so a power loss can undo it");
+            Loss { fails: true, ..warning(Kind::Unsynced, headline) }
+        } else if let Some(folder) = unsynced_folder([old, new]) {
+            // If it syncs other data, those files may be a cache of that.
+            let fails = new.databases.is_empty() && !new.synced_folders.values().any(|is_synced| *is_synced);
+            let headline =
+                format!("{name} no longer syncs its files in {folder}, so a power loss can undo it");
+            Loss { kind: Kind::Unsynced, headline, fails, since: Some(Release::V0_11) }
+        } else if new.took_ns > crate::SECOND_NS.max(SLOWER * old.took_ns) {
+            let [now, before] = [new, old].map(|one| seconds(one.took_ns));
+            warning(Kind::Slower, format!("{name} takes {now}, and took {before}"))
+        } else if old.is_cached == Some(true) && new.is_cached == Some(false) {
+            warning(Kind::Uncached, format!("{name} now asks the database each time that it is repeated"))
+        } else {
+            return None;
+        })
+    }
+
     /// What the recordings show to be worse, without any fault. `change` says what differs.
     pub(super) fn findings(
         &self,
@@ -120,23 +161,9 @@ impl Operations {
         uses: &mut Vec<Accepted>,
     ) -> Vec<Answer> {
         let fingerprint = fingerprint(change);
-        // A checkpoint syncs some commits by chance.
-        let was_durable = self.old.values().all(|one| one.is_synced != Some(false));
         let finding = |name: &String| {
-            let [old, new] = self.both(name)?;
-            let is_unsynced = was_durable && (old.is_synced, new.is_synced) == (Some(true), Some(false));
-            let (kind, headline) = if is_unsynced {
-                (Kind::Unsynced, format!("{name} no longer syncs its commit, so a power loss can undo it"))
-            } else if new.took_ns > crate::SECOND_NS.max(SLOWER * old.took_ns) {
-                (
-                    Kind::Slower,
-                    format!("{name} takes {}, and took {}", seconds(new.took_ns), seconds(old.took_ns)),
-                )
-            } else if old.is_cached == Some(true) && new.is_cached == Some(false) {
-                (Kind::Uncached, format!("{name} now asks the database each time that it is repeated"))
-            } else {
-                return None;
-            };
+            let Loss { kind, headline, fails, since } = self.loss(name)?;
+            let is_unsynced = kind == Kind::Unsynced;
             let lines = [name, "any"].map(|name| accepting(WORSE, kind.accept_word(), name));
             let mut evidence = Vec::from_iter(change.iter().map(|line| format!("change: {line}")));
             evidence.push(format!(
@@ -158,9 +185,10 @@ impl Operations {
                     headline,
                     evidence,
                     ..Broken::graded(
-                        if is_unsynced { Reason::Unexplained } else { Reason::MayBeIntended }.severity(),
+                        if fails { Reason::Unexplained } else { Reason::MayBeIntended }.severity(),
                     )
                 }],
+                since,
                 is_aimed: true,
                 back_ns: Some(0),
                 is_back_in_time: true,

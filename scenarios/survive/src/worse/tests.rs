@@ -243,6 +243,10 @@ fn the_three_worst_findings_of_new_operations_warn() {
 #[test]
 fn a_lost_sync_fails_and_a_much_slower_answer_or_a_lost_cache_warns() {
     let synced = |is| Footprint { is_synced: Some(is), ..Footprint::default() };
+    let files = |data, cache| Footprint {
+        synced_folders: [("files:/data".to_owned(), data), ("files:/cache".to_owned(), cache)].into(),
+        ..Footprint::default()
+    };
     let cached = |is_cached| Footprint { is_cached, ..Footprint::default() };
     let takes =
         |milliseconds: u64| Footprint { took_ns: milliseconds * MILLISECOND_NS, ..Footprint::default() };
@@ -250,6 +254,12 @@ fn a_lost_sync_fails_and_a_much_slower_answer_or_a_lost_cache_warns() {
         (synced(true), synced(false), "fails"),
         (synced(false), synced(false), "passes"),
         (synced(true), synced(true), "passes"),
+        (files(true, true), files(false, false), "fails"),
+        (files(true, false), files(false, false), "fails"),
+        (files(true, true), files(true, false), "warns"),
+        (files(true, false), files(true, false), "passes"),
+        (files(false, false), files(true, true), "passes"),
+        (files(true, true), Footprint::default(), "passes"),
         (takes(400), takes(1300), "warns"),
         (takes(500), takes(1300), "passes"),
         (takes(10), takes(900), "passes"),

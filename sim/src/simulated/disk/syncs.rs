@@ -57,6 +57,15 @@ impl Disk {
         }
     }
 
+    /// Whether a sync has ended after `since_ns`, and no power loss can change the name or the content of `path` now.
+    pub(crate) fn has_synced(&mut self, path: &str, since_ns: u64, now_ns: u64) -> bool {
+        self.end_syncs(now_ns);
+        let content = self.tree.file(path).ok().and_then(|file| self.tree.content(file));
+        content.is_none_or(|content| !content.is_unsynced())
+            && self.tree.is_name_durable(path)
+            && self.synced_ns > Some(since_ns)
+    }
+
     /// Starts a sync; returns its end.
     fn begin_sync(&mut self, target: Target, bytes: u64, now_ns: u64) -> u64 {
         let done_ns = self.device.take(now_ns, self.plan.sync_ns, bytes);
@@ -69,6 +78,7 @@ impl Disk {
     pub(super) fn end_syncs(&mut self, now_ns: u64) {
         while self.syncs.front().is_some_and(|(done_ns, _)| *done_ns <= now_ns) {
             let (done_ns, target) = self.syncs.pop_front().expect("there is a first");
+            self.synced_ns = Some(done_ns);
             match target {
                 Target::Everything(last) => self.commit(last),
                 Target::Directory(_, last) if self.file_system.has_journal() => self.commit(last),

@@ -172,6 +172,12 @@ pub fn is_cached(file: &File) -> bool {
     with(|disk, _| disk.is_cached(file.handle))
 }
 
+/// Whether no power loss can change the name or the content of `path`, nor bring it back, and the disk has been synced after
+/// `since_ns`. Without such a sync, it is durable only by chance.
+pub fn has_synced(path: &str, since_ns: u64) -> bool {
+    with(|disk, now_ns| disk.has_synced(path, since_ns, now_ns))
+}
+
 /// The attributes of `inode`.
 pub fn attributes(inode: u64) -> Option<Attributes> {
     with(|disk, _| disk.attributes(inode))

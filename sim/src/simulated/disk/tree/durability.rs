@@ -4,7 +4,7 @@
 //! order. Without one, it keeps a prefix of each directory's changes; a rename between directories survives in both
 //! or neither.
 
-use super::{Change, Inode, Tree};
+use super::{Change, Inode, ROOT, Tree};
 use crate::rng::Stream;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -57,6 +57,22 @@ impl Tree {
         {
             self.forget(change);
         }
+    }
+
+    /// Whether no power loss can change what `path` names, or that it names nothing.
+    pub(crate) fn is_name_durable(&self, path: &str) -> bool {
+        let mut directory = ROOT;
+        for name in path.split('/').filter(|name| !name.is_empty()) {
+            let mut edits = self.journal.iter().flat_map(|change| &change.edits);
+            if edits.any(|edit| edit.directory == directory && edit.name == name) {
+                return false;
+            }
+            match self.entries(directory).ok().and_then(|entries| entries.get(name)) {
+                Some(next) => directory = *next,
+                None => break,
+            }
+        }
+        true
     }
 
     /// When the oldest change happened that isn't durable.

@@ -1,0 +1,53 @@
+//! Changes of an application that keeps its data in plain files.
+
+use super::Project;
+
+const PAGES: &str = r#"rm -r ./*; cp "$CONTACTS"/../../changes/pages/* ."#;
+const WORSE: &str = "hogwash survive --from HEAD --no-lines --jobs 1 --only power-losses";
+
+#[test]
+fn a_file_must_stay_synced() {
+    needs_programs!();
+    let Some(project) = Project::new(PAGES) else { return };
+    let words = ["Can it roll out? no. PUT /pages/{id} no longer syncs its files in files:/data/"];
+    let text = project.run(&format!("sed -i '/os.fsync(file/d' app.py; {WORSE}"), 1, &words);
+    assert!(!text.contains("Warning"), "{text}");
+}
+
+#[test]
+#[ignore = "slow: it rehearses changes"]
+fn an_unsynced_name_beside_synced_data_warns_and_any_way_to_sync_all_passes() {
+    needs_programs!();
+    let Some(project) = Project::new(PAGES) else { return };
+    project.run(
+        &format!("sed -i '/os.fsync(folder/d' app.py; {WORSE}"),
+        0,
+        &["its files in files:/data/pages"],
+    );
+    let at_once = "git checkout -q .; sed -i '/os.fsync(file/d; s/os.fsync(folder)/os.sync()/' app.py";
+    let text = project.run(&format!("{at_once}; {WORSE}"), 0, &[]);
+    assert!(!text.contains("no longer syncs"), "{text}");
+}
+
+#[test]
+#[ignore = "slow: it rehearses changes"]
+fn another_format_of_files_that_no_request_reads_warns() {
+    needs_programs!();
+    let Some(project) = Project::new(PAGES) else { return };
+    let edit = r#"sed -i 's/.gz", gzip.compress(text)/.txt", text/' app.py"#;
+    let words = ["it now stores `*.txt` in files:/data/attic, and stored `*.gz`"];
+    project.run(&format!("{edit}; hogwash survive --from HEAD --jobs 1"), 0, &words);
+}
+
+#[test]
+#[ignore = "slow: it rehearses changes"]
+fn a_text_that_no_file_has_any_more_warns_even_if_no_request_reads_it() {
+    needs_programs!();
+    let Some(project) = Project::new(&format!("{PAGES}; sed -i '/^GET/,$d' requests.hurl")) else { return };
+    let edit = r#"sed -i 's/name, text)/name, b"")/' app.py"#;
+    project.run(
+        &format!("{edit}; hogwash survive --from HEAD --jobs 1"),
+        0,
+        &["no store has `Green tea needs two minutes`"],
+    );
+}

@@ -1,0 +1,6 @@
+PUT http://localhost:8000/pages/tea
+{"text": "Green tea needs two minutes"}
+HTTP 200
+
+GET http://localhost:8000/pages
+HTTP 200
