@@ -142,7 +142,8 @@ fn a_file_that_a_loader_rewrites_is_not_measured_and_one_that_it_ignores_is_unre
     needs_programs!();
     if has("node") {
         let project = with_loader("shop.js", "loader.js", "node loader.js rewritten");
-        let words = ["whether it runs: app/shop.js\n", "app/unused.js:1, in a file that no program loads"];
+        let words =
+            ["whether it runs: app/shop.js:3,8,12,16\n", "app/unused.js:1, in a file that no program loads"];
         project.run(&format!("echo 'unused();' >app/unused.js; {RECORD}"), 0, &words);
         let project = with_loader("shop.js", "loader.js", "node loader.js moved");
         project.run(RECORD, 0, &["has this version: app/shop.js\n"]);
@@ -155,9 +156,9 @@ fn python_that_a_program_compiles_itself_is_not_measured() {
     let build =
         r#"ln -s . link; echo 'exec(compile(open("link/shop.py").read(), "shop.py", "exec"))' >main.py"#;
     let project = Project::new("shop.py", "python3 -S main.py", build);
-    let words = ["? changes in 1 file aren't measured\n", "whether it runs: app/shop.py\n"];
+    let words = ["? changes in 1 file aren't measured\n", "whether it runs: app/shop.py:"];
     project.run(RECORD, 0, &words);
-    project.run(&format!("{RECORD} --set workload.require=reach=1%"), 1, &["app/shop.py isn't measured"]);
+    project.run(&format!("{RECORD} --set workload.require=reach=1%"), 1, &["changed lines run, and 0 of "]);
 }
 
 #[test]
@@ -167,7 +168,7 @@ fn a_library_that_is_only_read_is_not_measured_and_fails_no_required_share() {
         r"echo 'def tax(): return 2' >app/site-packages/taxes.py; sed s/2/1/ app/site-packages/taxes.py >../old/app/site-packages/taxes.py
         printf '\n# @run web: cat site-packages/taxes.py\n' >>requests.hurl; {RECORD} --set workload.require=reach=1%"
     );
-    Project::bank().run(&script, 0, &["reads the library's file", "taxes.py"]);
+    Project::bank().run(&script, 0, &["a program reads the file", "taxes.py"]);
 }
 
 #[test]
@@ -179,7 +180,11 @@ fn evaluated_ruby_is_measured_unless_it_has_a_wrapper() {
             Project::new("shop.rb", "ruby --disable-gems main.rb", &build)
         };
         project(r#"File.read("shop.rb")"#).assert_shop("shop.rb", [3, 7, 16]);
-        project(r#"10.chr + File.read("shop.rb")"#).run(RECORD, 0, &["whether it runs: app/shop.rb\n"]);
+        project(r#"10.chr + File.read("shop.rb")"#).run(
+            RECORD,
+            0,
+            &["whether it runs: app/shop.rb:3,7,11,16\n"],
+        );
     }
 }
 

@@ -60,13 +60,13 @@ pub use scripts::matching;
 use serde::Serialize;
 use settings::setting;
 pub use settings::{
-    COMPARED, RUN_NS, START_DATE, WITH_ERRORS, WITH_SYNCS, accepted_by, has_past, recording_variables, revise,
+    COMPARED, RUN_NS, START_DATE, WITH_ERRORS, accepted_by, has_past, recording_variables, revise,
 };
 use sim::history::Fact;
 use sim::plan::Plan;
 use sim::stack::{Client, Deployment, Task};
 use std::sync::Arc;
-pub use study::{Experiment, Footprint, Study, Topic};
+pub use study::{Experiment, Footprint, Repeat, Study, Topic};
 
 /// Whether `plan` names a command or a file with requests.
 pub fn has_recording(plan: &Plan) -> bool {

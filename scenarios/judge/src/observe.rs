@@ -150,6 +150,11 @@ impl Application {
         clients::revision(&self.deployment) >= crate::settings::WITH_PAST
     }
 
+    /// Whether its plan comes from 0.10.0 or earlier.
+    pub(crate) fn is_before_0_11(&self) -> bool {
+        clients::revision(&self.deployment) < crate::settings::LATEST
+    }
+
     /// See [`COMPARED`](crate::COMPARED).
     pub(crate) fn is_compared(&self) -> bool {
         !self.deployment.setting(crate::settings::COMPARED).is_empty()
@@ -158,8 +163,7 @@ impl Application {
     /// The error that a server has logged `since` then, if the run is compared with another version's.
     pub(crate) fn compared_error(&self, since: Duration) -> Option<String> {
         use crate::{programs, settings};
-        let compared = self.deployment.setting(settings::COMPARED);
-        [settings::WITH_ERRORS, settings::WITH_SYNCS].contains(&compared).then_some(())?;
+        (self.deployment.setting(settings::COMPARED) == settings::WITH_ERRORS).then_some(())?;
         let nodes = programs::nodes().into_iter();
         let mut servers = nodes.filter(|node| programs::kind(*node) == Some(crate::service::Kind::Server));
         servers.find_map(|node| {

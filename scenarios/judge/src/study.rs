@@ -69,6 +69,18 @@ pub struct Footprint {
     /// By folder that it writes to, whether all those files are synced before its answer.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub synced_folders: BTreeMap<String, bool>,
+    /// `None` unless it adds rows, and does the same whenever it is repeated.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub repeat: Option<Repeat>,
+}
+
+/// What a write does if it is sent a second time.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Repeat {
+    /// Whether it isn't refused.
+    pub is_served: bool,
+    /// By table that has got a row the first time, whether it gets another.
+    pub doubles: BTreeMap<String, bool>,
 }
 
 impl Study {

@@ -122,12 +122,8 @@ pub enum Obstacle {
     NoProbe,
     /// No program can be traced back to this source.
     NoMap,
-    /// A program reads it, and no probe sees it compiled.
-    OnlyRead,
     /// Its lines are too long to mean anything.
     Minified,
-    /// The same as [`Self::OnlyRead`] for a library, which no required share includes.
-    LibraryOnlyRead,
     /// It isn't text.
     Binary,
     /// It is a template, a setting, or code of another runtime.
@@ -138,6 +134,8 @@ pub enum Obstacle {
     Deleted,
     /// The rules file says so.
     Exempt,
+    /// A program reads it, and no probe sees it compiled. Unless it is of a library, its changed lines are listed.
+    OnlyRead,
 }
 
 /// A request to add to the recording.

@@ -201,6 +201,13 @@ impl Work<'_, '_> {
                 self.tally.asked.push(answer.id.clone());
                 if !is_tested(answer) || !answer.unseen.is_empty() {
                     self.unjudged.insert(answer.id.clone());
+                    if let Some(why) = answer.unseen.first().or(answer.causes.first()) {
+                        self.tell(&format!(
+                            "     not judged: {}: {}",
+                            question.name,
+                            crate::logs::short(why)
+                        ));
+                    }
                 }
                 if is_tested(answer) {
                     compare(self, question, answer.clone())?;

@@ -100,7 +100,7 @@ pub const SETTINGS: &[Setting] = &[
         REVISION,
         "1",
         1,
-        5,
+        6,
         "set by hogwash, so that older plans replay with the clients and addresses that they had",
     ),
     duration("workload.timeout", "1s", "the timeout for a connection and an answer"),

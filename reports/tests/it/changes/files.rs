@@ -51,3 +51,14 @@ fn a_text_that_no_file_has_any_more_warns_even_if_no_request_reads_it() {
         &["no store has `Green tea needs two minutes`"],
     );
 }
+
+#[test]
+#[ignore = "slow: it rehearses changes"]
+fn poison_reaches_a_read_that_is_served_from_memory() {
+    needs_programs!();
+    let Some(project) = Project::new(PAGES) else { return };
+    let edit =
+        r#"sed -i 's/^    def do_GET.*/&\n        if "%" in self.path:\n            os._exit(1)/' app.py"#;
+    let script = format!("{edit}; hogwash survive --from HEAD --no-lines --jobs 1 --only poison");
+    project.run(&script, 1, &["Can it roll out? no. After one GET /pages/"]);
+}

@@ -306,3 +306,17 @@ fn a_failing_rollout_gets_no_questions_about_faults() {
     let script = "sed -i 's/id, mail/id, email/' app.py; hogwash survive --from HEAD --jobs 1 --no-lines";
     project.run(script, 1, &["no. GET /contacts fails", "fix the rollout first, or add `--all`"]);
 }
+
+#[test]
+#[ignore = "slow: it rehearses changes"]
+fn a_write_that_no_longer_ignores_its_repeat_is_found() {
+    needs_programs!();
+    let guarded = r"sed -i 's/(mail) VALUES (?)/(mail) SELECT ?1 EXCEPT SELECT mail FROM contacts/' app.py";
+    let Some(project) = Project::new(guarded) else { return };
+    let script = "sed -i 's/ EXCEPT SELECT mail FROM contacts//' app.py; hogwash survive --from HEAD --jobs 1 --only duplicates";
+    project.run(
+        script,
+        0,
+        &["Warning: POST /contacts now adds to book.db.contacts again if it is sent twice"],
+    );
+}

@@ -49,6 +49,7 @@ fn footprint(exchanges: &[&Exchange], synced: &BTreeSet<String>) -> Footprint {
             .then(|| exchanges.iter().any(|one| synced.contains(&requests::kind(&one.request)))),
         is_cached: repeats.map(|pair| !has_query(pair[1])).max(),
         synced_folders: synced_folders(served().copied()),
+        repeat: None,
     }
 }
 

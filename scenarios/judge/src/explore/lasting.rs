@@ -103,6 +103,20 @@ impl Lab {
             .collect()
     }
 
+    async fn with_request(&self, Listed { experiment, exchange, kind }: &Listed) -> Result<Report, Skip> {
+        let (id, exchange) = (&experiment.id, *exchange);
+        match kind {
+            Kind::Poison(_) => self.with_poison(id, exchange, self.new_damage(exchange), false).await,
+            Kind::Encoding => self.with_poison(id, exchange, self.encoding_damage(exchange), true).await,
+            Kind::Pile(at) => self.with_pile(exchange, *at).await,
+            Kind::Leak => self.with_repeats(exchange).await,
+            Kind::Zeros(store) => self.with_zeros(exchange, store).await,
+            Kind::Failover(store) => self.after_failover(exchange, store).await,
+            Kind::Backup(store) => self.after_backup(exchange, store).await,
+            Kind::Lag(_) => unreachable!("a lag has a comparison, and no report"),
+        }
+    }
+
     /// Makes the experiment `id`, and returns the JSON of its comparison.
     pub(super) async fn make_lasting(&self, id: &str) -> Result<String, Skip> {
         self.application.front.pinned.take();
@@ -110,15 +124,14 @@ impl Lab {
         let listed = self.with_requests().into_iter().find(|listed| listed.experiment.id == id);
         self.check_operations(listed.iter().filter_map(|listed| self.operation_of(listed.exchange))).await?;
         let report = match (listed, Interruption::of(id)) {
-            (Some(Listed { exchange, kind, .. }), _) => match kind {
-                Kind::Poison(_) => self.with_poison(id, exchange, self.new_damage(exchange), false).await,
-                Kind::Encoding => self.with_poison(id, exchange, self.encoding_damage(exchange), true).await,
-                Kind::Pile(at) => self.with_pile(exchange, at).await,
-                Kind::Leak => self.with_repeats(exchange).await,
-                Kind::Zeros(store) => self.with_zeros(exchange, &store).await,
-                Kind::Lag(store) => return Ok(self.json(&self.with_lag(exchange, store).await?)),
-                Kind::Failover(store) => self.after_failover(exchange, &store).await,
-                Kind::Backup(store) => self.after_backup(exchange, &store).await,
+            (Some(Listed { exchange, kind: Kind::Lag(store), .. }), _) => {
+                return Ok(self.json(&self.with_lag(exchange, store).await?));
+            }
+            (Some(listed), _) => match self.with_request(&listed).await {
+                Err(Skip::NeedsFreshRun(_)) if self.regains_read(listed.exchange).await => {
+                    self.with_request(&listed).await
+                }
+                report => report,
             },
             (None, Some(interruption)) => self.with_interrupted_start(&interruption).await,
             (None, None) => match self.condition(id) {

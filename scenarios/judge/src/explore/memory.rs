@@ -96,23 +96,35 @@ impl Lab {
         let spent = lost.iter().filter(|(_, obstacle)| matches!(obstacle, Skip::NeedsFreshRun(_)));
         let mut hopeless = 0;
         for index in Vec::from_iter(spent.map(|(index, _)| *index)) {
-            let Operation { name, exchanges, .. } = &self.operations.all[index];
-            let ways = WAYS.into_iter().filter(|way| *way != Forgetting::Rewind || !self.ahead().is_zero());
-            for way in ways.filter(|_| hopeless < HOPELESS_MAX) {
-                self.repeatability.forgetting.borrow_mut().insert(name.clone(), way);
-                if self.check_repeatable(exchanges[0]).await.is_ok() {
-                    tracing::info!(
-                        operation = index,
-                        ?way,
-                        "it works again once the programs have forgotten it"
-                    );
-                    lost.remove(&index);
-                    break;
-                }
-                self.repeatability.forgetting.borrow_mut().remove(name);
+            if hopeless < HOPELESS_MAX && self.finds_way(self.operations.all[index].exchanges[0]).await {
+                lost.remove(&index);
+            } else {
+                hopeless += 1;
             }
-            hopeless += usize::from(lost.contains_key(&index));
         }
+    }
+
+    /// Whether `exchange` is a plain read that has failed for what programs remember, and now works. No study checks those.
+    pub(super) async fn regains_read(&self, exchange: usize) -> bool {
+        !self.application.is_before_0_11()
+            && self.operation_of(exchange).is_none()
+            && self.forgetting([exchange]).is_none()
+            && matches!(self.check_repeatable(exchange).await, Err(Skip::NeedsFreshRun(_)))
+            && self.finds_way(exchange).await
+    }
+
+    /// Whether there is a way to make `exchange` repeatable. Its operation gets the cheapest from now on.
+    async fn finds_way(&self, exchange: usize) -> bool {
+        let name = &self.operations.names[exchange];
+        for way in WAYS.into_iter().filter(|way| *way != Forgetting::Rewind || !self.ahead().is_zero()) {
+            self.repeatability.forgetting.borrow_mut().insert(name.clone(), way);
+            if self.check_repeatable(exchange).await.is_ok() {
+                tracing::info!(exchange, ?way, "it works again once the programs have forgotten it");
+                return true;
+            }
+            self.repeatability.forgetting.borrow_mut().remove(name);
+        }
+        false
     }
 
     /// A worker may remember that it has sent a message. A request that saves a call rather keeps a token, which isn't worth restarts.
@@ -128,6 +140,12 @@ impl Lab {
                 self.repeatability.forgetting.borrow_mut().remove(name);
             }
         }
+    }
+
+    /// The roles that take a step in the recording.
+    fn callers(&self) -> BTreeSet<String> {
+        let all = self.operations.exchanges.iter().flat_map(|exchange| &exchange.path);
+        all.map(|step| step.from.clone()).collect()
     }
 
     /// How far the clocks are ahead at the end of the recording.
@@ -195,7 +213,12 @@ impl Scene<'_> {
             None => {}
             Some(Forgetting::Wait(time)) => sleep(time).await,
             Some(Forgetting::Restart) => {
-                self.restart(steps.map(|step| step.from.clone()).collect()).await?;
+                let mut roles = BTreeSet::from_iter(steps.map(|step| step.from.clone()));
+                // An answer from memory has no step that would name its server.
+                if roles.is_empty() && !lab.application.is_before_0_11() {
+                    roles = lab.callers();
+                }
+                self.restart(roles).await?;
                 // A start may write too.
                 lab.application.restore(&self.state).await.map_err(Skip::NeedsFreshRun)?;
             }
@@ -204,8 +227,7 @@ impl Scene<'_> {
                 let (ahead, skipped) =
                     labels.map(|label| (label.ahead, label.skipped)).max().unwrap_or_default();
                 // Any scheduler would wait for a time that is now far off.
-                let all = lab.operations.exchanges.iter().flat_map(|exchange| &exchange.path);
-                let mut roles = BTreeSet::from_iter(all.map(|step| step.from.clone()));
+                let mut roles = lab.callers();
                 roles.extend(lab.application.wire.borrow().idle.polls.keys().map(|(role, _)| role.clone()));
                 lab.application.set_ahead(ahead.saturating_sub(skipped));
                 self.restart(roles).await?;

@@ -1,11 +1,15 @@
 //! The same request again, as after a lost answer or a repeated delivery, and another one like it.
 
+use super::list::{Kind, Listed};
 use super::rivals::{DISTINCT, is_new_row};
 use super::scene::{Actor, Order, Scene, is_right};
 use super::{Lab, Skip};
+use crate::observe::operations::Operation;
 use crate::requests::vary::{self, Place};
+use crate::study::Repeat;
 use crate::{fields, requests};
-use invariants::outcomes::{Circumstance, Comparison, Disturbance, Outcome, Reference, Trial};
+use invariants::outcomes::{Circumstance, Comparison, Disturbance, Entry, Outcome, Reference, Trial};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 impl Lab {
@@ -73,6 +77,52 @@ impl Lab {
         }
         // A walk makes up all its texts.
         self.lesson.api.is_none() && sent.into_iter().any(is_own)
+    }
+
+    /// What a repeat of each write does, unless that must act only once and so has a question of its own. Nothing says whether
+    /// another may act twice, but the other version does.
+    pub(super) async fn second_effects(&self) -> BTreeMap<String, Repeat> {
+        let mut all = BTreeMap::new();
+        for (index, Operation { name, exchanges, .. }) in self.operations.all.iter().enumerate() {
+            let is_asked =
+                |one: &Listed| one.operation == index && matches!(one.kind, Kind::Twice | Kind::Redelivered);
+            let recorded = self.exchange(exchanges[0]);
+            if self.listed.iter().any(is_asked)
+                || !recorded.label.timer.is_zero()
+                || !recorded.entries.iter().any(is_new_row)
+            {
+                continue;
+            }
+            // A row for each minute may come or not.
+            if let Some(repeat) = self.second_effect(exchanges[0]).await
+                && self.second_effect(exchanges[0]).await.as_ref() == Some(&repeat)
+            {
+                all.insert(name.clone(), repeat);
+            }
+        }
+        all
+    }
+
+    async fn second_effect(&self, exchange: usize) -> Option<Repeat> {
+        let recorded = self.exchange(exchange);
+        let mut scene =
+            Scene::new(self, recorded.before.clone(), vec![Actor::recorded(self, exchange)]).without_reads();
+        let twice = scene.serial(&Order::of(&[0, 0])).await.ok()?;
+        let is_doubled = |entry: &Entry| {
+            let count =
+                |all: &[Entry]| all.iter().filter(|own| own.part == entry.part && is_new_row(own)).count();
+            let (once, both) = (count(&recorded.entries), count(&twice.entries));
+            (both >= once).then(|| (entry.part.name().to_owned(), both > once))
+        };
+        Some(Repeat {
+            is_served: twice.answers[0].as_ref()?.status? < 400,
+            doubles: recorded
+                .entries
+                .iter()
+                .filter(|entry| is_new_row(entry))
+                .filter_map(is_doubled)
+                .collect(),
+        })
     }
 
     /// Sends a request again that must act only once.

@@ -5,7 +5,6 @@ use super::exchange::Exchange;
 use super::step::Kind;
 use super::wire::Wire;
 use crate::requests::{is_read, vary};
-use crate::settings;
 use crate::stores::{files, services};
 use invariants::outcomes::{Change, FILES};
 use sim::history::NodeIndex;
@@ -30,7 +29,7 @@ pub(super) fn watch(wire: &Rc<RefCell<Wire>>, deployment: &Deployment) {
 impl Application {
     /// See [`files::Files::synced`]. Only a comparison with another version needs them.
     pub(super) fn synced_files(&self, since_ns: u64) -> Option<BTreeSet<(String, String)>> {
-        (self.deployment.setting(settings::COMPARED) == settings::WITH_SYNCS)
+        (self.is_compared() && !self.is_before_0_11())
             .then(|| self.wire.borrow().local.borrow().files.synced(since_ns))
     }
 

@@ -48,8 +48,11 @@ impl Reach {
             Requirement::Reach(percent @ 1..) => Some(usize::from(*percent)),
             _ => None,
         })?;
+        // Most such files are scripts for browsers, so they only lower the share.
+        let only_read = self.not_measured.iter().filter(|one| one.why == Obstacle::OnlyRead);
+        let lines = self.lines + only_read.map(|one| one.lines.len()).sum::<usize>();
         let why = match self.not_measured.iter().find(|one| one.why <= Obstacle::Minified) {
-            _ if self.reached * 100 < self.lines * share => format!("{} of {} ran", self.reached, self.lines),
+            _ if self.reached * 100 < lines * share => format!("{} of {lines} ran", self.reached),
             unmeasured => format!("{} isn't measured", unmeasured?.file),
         };
         Some(format!("`require` asks that {share} % of the changed lines run, and {why}"))

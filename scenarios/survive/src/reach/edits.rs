@@ -236,7 +236,11 @@ impl Edits {
 
 impl Reach {
     pub(super) fn skip(&mut self, edit: &Edit, why: Obstacle) {
+        self.skip_lines(edit, why, BTreeSet::new());
+    }
+
+    pub(super) fn skip_lines(&mut self, edit: &Edit, why: Obstacle, lines: BTreeSet<usize>) {
         self.unknown.extend(edit.roles.clone());
-        self.not_measured.push(Unmeasured { why, file: edit.file.clone(), lines: BTreeSet::new() });
+        self.not_measured.push(Unmeasured { why, file: edit.file.clone(), lines });
     }
 }

@@ -219,7 +219,7 @@ impl Tally<'_> {
                 if edit.runtime == Runtime::Node { Obstacle::NoMap } else { Obstacle::OtherKind },
             );
         } else if edit.source.is_library && is_read && has_probe {
-            self.reach.skip(edit, Obstacle::LibraryOnlyRead);
+            self.reach.skip(edit, Obstacle::OnlyRead);
         } else if edit.source.is_library {
             self.reach.unknown.extend(edit.roles.iter().filter(|_| !has_probe).cloned());
         } else if !has_probe {
@@ -227,7 +227,7 @@ impl Tally<'_> {
         } else if edit.is_compiled() || may_be_bundled {
             self.reach.skip(edit, Obstacle::NoMap);
         } else if is_read {
-            self.reach.skip(edit, Obstacle::OnlyRead);
+            self.reach.skip_lines(edit, Obstacle::OnlyRead, edit.source.lines.clone());
         } else {
             let lines = edit.source.lines.clone();
             self.reach.lines += lines.len();

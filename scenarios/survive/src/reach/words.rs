@@ -53,9 +53,6 @@ impl Obstacle {
             Self::NoMap => "no source map or line table of a running program has this version",
             Self::OnlyRead => "a program reads the file, but hogwash can't see whether it runs",
             Self::Minified => "minified, without a source map",
-            Self::LibraryOnlyRead => {
-                "a program reads the library's file, but hogwash can't see whether it runs"
-            }
             Self::Binary => "binary",
             Self::OtherKind => "templates, data and languages such as SQL, whose lines can't be counted",
             Self::Declaration => "declarations",

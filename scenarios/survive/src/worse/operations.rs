@@ -37,6 +37,12 @@ fn unsynced_folder([old, new]: [&Footprint; 2]) -> Option<&String> {
     synced.find(|folder| new.synced_folders.get(*folder) == Some(&false))
 }
 
+/// The first table that gets a second row from a repeat only in the `new` version.
+fn doubled_table([old, new]: [&Footprint; 2]) -> Option<&String> {
+    let (old, new) = (&old.repeat.as_ref()?.doubles, &new.repeat.as_ref()?.doubles);
+    new.iter().find(|(table, doubles)| **doubles && old.get(*table) == Some(&false)).map(|(table, _)| table)
+}
+
 /// By its name, or by the method and route of one of its requests.
 fn find<'a>(all: &'a BTreeMap<String, Footprint>, name: &str) -> Option<&'a Footprint> {
     all.get(name).or_else(|| all.values().find(|one| one.kinds.contains(name)))
@@ -143,6 +149,11 @@ impl Operations {
             let headline =
                 format!("{name} no longer syncs its files in {folder}, so a power loss can undo it");
             Loss { kind: Kind::Unsynced, headline, fails, since: Some(Release::V0_11) }
+        } else if let Some(table) = doubled_table([old, new]) {
+            // What was refused may be allowed now, and the same steps leave room for chance.
+            let fails = old.repeat.as_ref().is_some_and(|one| one.is_served) && old.steps != new.steps;
+            let headline = format!("{name} now adds to {table} again if it is sent twice");
+            Loss { kind: Kind::Twice, headline, fails, since: Some(Release::V0_11) }
         } else if new.took_ns > crate::SECOND_NS.max(SLOWER * old.took_ns) {
             let [now, before] = [new, old].map(|one| seconds(one.took_ns));
             warning(Kind::Slower, format!("{name} takes {now}, and took {before}"))

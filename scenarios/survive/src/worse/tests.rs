@@ -274,6 +274,29 @@ fn a_lost_sync_fails_and_a_much_slower_answer_or_a_lost_cache_warns() {
 }
 
 #[test]
+fn a_write_that_could_be_repeated_safely_must_stay_so() {
+    let write = |steps: &str, is_served, table: &str, doubles| Footprint {
+        steps: steps.to_owned(),
+        repeat: Some(judge::Repeat { is_served, doubles: [(table.to_owned(), doubles)].into() }),
+        ..Footprint::default()
+    };
+    let doubling = || write("insert", true, "db.likes", true);
+    for (old, new, expected) in [
+        (write("check", true, "db.likes", false), doubling(), "fails"),
+        (write("check", false, "db.likes", false), doubling(), "warns"),
+        (write("insert", true, "db.likes", false), doubling(), "warns"),
+        (write("check", true, "db.likes", true), doubling(), "passes"),
+        (write("check", true, "db.other", false), doubling(), "passes"),
+        (Footprint::default(), doubling(), "passes"),
+        (doubling(), write("check", false, "db.likes", false), "passes"),
+    ] {
+        let case = format!("{old:?} {new:?}");
+        let answers = operations(old, new).findings(&AcceptLines::default(), &[], &mut Vec::new());
+        assert_eq!(grade(&answers), expected, "{case}");
+    }
+}
+
+#[test]
 fn the_printed_line_accepts_new_harm_only_in_its_own_change() {
     let [own, other] =
         ["web: the variable POOL", "web: the variable TIMEOUT"].map(|words| [words.to_owned()]);
