@@ -66,7 +66,7 @@ use sim::history::Fact;
 use sim::plan::Plan;
 use sim::stack::{Client, Deployment, Task};
 use std::sync::Arc;
-pub use study::{Experiment, Footprint, Repeat, Study, Topic};
+pub use study::{Experiment, Footprint, Repeat, Study, Syncs, Topic};
 
 /// Whether `plan` names a command or a file with requests.
 pub fn has_recording(plan: &Plan) -> bool {

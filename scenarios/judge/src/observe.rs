@@ -152,7 +152,7 @@ impl Application {
 
     /// Whether its plan comes from 0.10.0 or earlier.
     pub(crate) fn is_before_0_11(&self) -> bool {
-        clients::revision(&self.deployment) < crate::settings::LATEST
+        clients::revision(&self.deployment) < crate::settings::OF_0_11
     }
 
     /// See [`COMPARED`](crate::COMPARED).

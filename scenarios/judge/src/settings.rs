@@ -25,8 +25,8 @@ pub const WITH_ERRORS: &str = "with-errors";
 /// The setting that lets stored plans replay as they did, and its value from which a system has a past and a future.
 const REVISION: &str = "workload.revision";
 pub(crate) const WITH_PAST: u64 = 5;
-/// Its value since 0.11.0.
-pub(crate) const LATEST: u64 = 6;
+/// Its value in the plans of 0.11.0.
+pub(crate) const OF_0_11: u64 = 6;
 const RULES: &str = "workload.rules";
 /// The longest that a run may take in simulated time. It ends when its experiments are made.
 pub const RUN_NS: u64 = 6 * 3_600_000_000_000;
@@ -36,7 +36,7 @@ const ASSETS: [&str; 5] = ["image/", "font/", "text/css", "text/javascript", "ap
 /// Gives the plan of a survey today's experiments, unless it names the clients of a release before 0.9.0.
 pub fn revise(plan: &mut Plan) {
     if setting(plan, REVISION).parse().is_ok_and(|revision: u64| revision > 2) {
-        plan.settings.insert(REVISION.to_owned(), LATEST.to_string());
+        plan.settings.insert(REVISION.to_owned(), OF_0_11.to_string());
     }
 }
 

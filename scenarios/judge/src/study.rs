@@ -66,12 +66,21 @@ pub struct Footprint {
     pub is_cached: Option<bool>,
     /// Whether its commit is synced before its answer; `None` if it makes none to SQLite.
     pub is_synced: Option<bool>,
-    /// By folder that it writes to, whether all those files are synced before its answer.
-    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
-    pub synced_folders: BTreeMap<String, bool>,
+    /// For each of its requests that changes plain files, and by folder, how many of them are synced before its answer.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub files: Vec<BTreeMap<String, Syncs>>,
     /// `None` unless it adds rows, and does the same whenever it is repeated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repeat: Option<Repeat>,
+}
+
+/// Some changed files, by whether a power loss could undo their change.
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
+pub struct Syncs {
+    /// The number of those that are safe.
+    pub synced: usize,
+    /// That of the others.
+    pub unsynced: usize,
 }
 
 /// What a write does if it is sent a second time.

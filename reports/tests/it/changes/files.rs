@@ -62,3 +62,22 @@ fn poison_reaches_a_read_that_is_served_from_memory() {
     let script = format!("{edit}; hogwash survive --from HEAD --no-lines --jobs 1 --only poison");
     project.run(&script, 1, &["Can it roll out? no. After one GET /pages/"]);
 }
+
+#[test]
+fn a_folder_that_gets_no_file_any_more_is_a_missing_write() {
+    needs_programs!();
+    let Some(project) = Project::new(PAGES) else { return };
+    let script = "sed -i '/store(ATTIC/d' app.py; hogwash survive --from HEAD --no-lines --jobs 1 --only change:rollout";
+    project.run(script, 1, &["no. PUT /pages/tea leaves out a write"]);
+}
+
+#[test]
+#[ignore = "slow: it rehearses changes"]
+fn a_further_unsynced_file_and_finer_times_in_names_lose_no_sync_and_double_nothing() {
+    needs_programs!();
+    let timed = r"sed -i 's/^import os/&\nimport time/; s/{name}.gz/{name}.{int(time.time())}.gz/' app.py";
+    let Some(project) = Project::new(&format!("{PAGES}; {timed}")) else { return };
+    let edit = r#"sed -i 's/int(time.time())/time.time_ns()/; s/^        TEXTS.name. = text/&\n        (ATTIC \/ "size").write_text("1")/' app.py"#;
+    let text = project.run(&format!("{edit}; {WORSE}"), 0, &["anything worse? not in"]);
+    assert!(!text.contains("no longer syncs") && !text.contains("sent twice"), "{text}");
+}

@@ -117,6 +117,8 @@ pub(super) fn of_finding(finding: &Finding) -> String {
 /// Gives the findings of the new version alone one fingerprint for each harm and subject: that of all their places and values.
 /// Those that users have `sent` are left out, since a test may invent them.
 pub(super) fn fingerprint_together(all: &mut [Finding], sent: &Sent) {
+    // A later release's check mustn't alter the fingerprints in written lines.
+    let group = |finding: &Finding| (finding.harm, finding.subject.clone(), finding.stage.since);
     let mut groups = BTreeMap::<_, BTreeSet<String>>::new();
     for finding in all.iter() {
         let values = finding.differences.iter().flat_map(|one| &one.values);
@@ -125,10 +127,10 @@ pub(super) fn fingerprint_together(all: &mut [Finding], sent: &Sent) {
             format!("{} {:?}", value.path, Vec::from_iter(both.filter(|text| !sent.is_in(text))))
         }));
         texts.extend(texts.is_empty().then(|| of_finding(finding)));
-        groups.entry((finding.harm, finding.subject.clone())).or_default().extend(texts);
+        groups.entry(group(finding)).or_default().extend(texts);
     }
     for finding in all {
-        finding.fingerprint = fingerprint(&format!("{:?}", groups[&(finding.harm, finding.subject.clone())]));
+        finding.fingerprint = fingerprint(&format!("{:?}", groups[&group(finding)]));
     }
 }
 

@@ -13,25 +13,29 @@ const ENDS: [&str; 10] =
 
 /// A warning for each statement of the `old` recording whose successor in the `new` one tests fewer columns.
 pub(super) fn lost([old, new]: [&Script; 2]) -> Vec<Finding> {
-    let columns = columns(old);
+    let surviving = columns(new);
+    let columns = &columns(old) | &surviving;
     let tested = |step: &Step| tested(step.statement(), &columns);
-    let added = own_statements(new, old);
+    let now = statements(new);
     let mut findings = Vec::new();
-    for (operation, gone) in own_statements(old, new) {
-        let Some(added) = added.get(&operation) else { continue };
+    for (operation, before) in statements(old) {
+        let Some(now) = now.get(&operation) else { continue };
+        let added = Vec::from_iter(now.values().filter(|step| !before.contains_key(&step.key)));
         // The check may have moved to another statement.
-        let kept = BTreeSet::from_iter(added.iter().flat_map(|step| tested(step)));
-        for step in gone {
-            let before = tested(step);
-            let is_successor = |next: &&Step| {
-                (&next.to, &next.words) == (&step.to, &step.words) && tested(next).is_subset(&before)
-            };
-            let lost = Vec::from_iter(before.difference(&kept).map(|column| format!("`{column}`")));
-            if !lost.is_empty() && added.iter().any(is_successor) {
+        let moved = BTreeSet::from_iter(added.iter().flat_map(|step| tested(step)));
+        for step in before.values().filter(|step| !now.contains_key(&step.key)) {
+            let own = tested(step);
+            let has_successor = added.iter().any(|next| {
+                (&next.to, &next.words) == (&step.to, &step.words) && tested(next).is_subset(&own)
+            });
+            let was_redundant =
+                now.values().any(|other| other.objects == step.objects && tested(other).is_superset(&own));
+            let lost = own.difference(&moved).filter(|column| surviving.contains(*column));
+            let lost = Vec::from_iter(lost.map(|column| format!("`{column}`"))).join(" and ");
+            if has_successor && !was_redundant && !lost.is_empty() {
                 let text = format!(
-                    "its {} no longer has a condition on {}, so it may reach rows that your recording lacks",
-                    step.words,
-                    lost.join(" and ")
+                    "its {} no longer has a condition on {lost}, so it may reach rows that your recording lacks",
+                    step.words
                 );
                 findings.push(finding(Harm::OtherEffects, operation.clone(), text));
             }
@@ -47,17 +51,12 @@ fn columns(script: &Script) -> BTreeSet<String> {
     fields.map(|(column, _)| column.to_lowercase()).collect()
 }
 
-/// By operation, the distinct statements of `script` that `other` never sends.
-fn own_statements<'a>(script: &'a Script, other: &Script) -> BTreeMap<String, Vec<&'a Step>> {
-    let known = BTreeSet::from_iter(other.exchanges.iter().flat_map(|one| &one.path).map(|step| &step.key));
-    let mut all = BTreeMap::<String, Vec<&Step>>::new();
+/// By operation and key, the statements of `script`.
+fn statements(script: &Script) -> BTreeMap<String, BTreeMap<&String, &Step>> {
+    let mut all = BTreeMap::<_, BTreeMap<_, _>>::new();
     for (index, exchange) in script.exchanges.iter().enumerate() {
-        let own = all.entry(script.name(index)).or_default();
-        for step in exchange.path.iter().filter(|step| step.kind == Kind::Sql && !known.contains(&step.key)) {
-            if !step.is_commit() && own.iter().all(|earlier| earlier.key != step.key) {
-                own.push(step);
-            }
-        }
+        let own = exchange.path.iter().filter(|step| step.kind == Kind::Sql && !step.is_commit());
+        all.entry(script.name(index)).or_default().extend(own.map(|step| (&step.key, step)));
     }
     all
 }
@@ -88,19 +87,47 @@ mod tests {
     use super::*;
     use decode::{Call, Verb};
 
+    /// A recording with this `row`, whose first request sends the statements `beside`, and whose last one its `own`.
+    fn recording(row: &str, beside: &[&str], own: &[&str]) -> Script {
+        let mut script = script(&format!("POST /star; set likes 1 {row}; 200"));
+        let step = |shape: &&str| {
+            let action = shape.split(' ').next().unwrap().to_uppercase();
+            let call = Call { shape: (*shape).to_owned(), ..call(Verb::Write, &action, "likes") };
+            Step::of(&call, "web", "db", 0)
+        };
+        script.exchanges[0].path = beside.iter().map(step).collect();
+        script.exchanges.last_mut().unwrap().path = own.iter().map(step).collect();
+        script
+    }
+
     /// What is said of an operation that sends these statements in the old and in the new version.
     fn warnings(versions: [&[&str]; 2]) -> Vec<String> {
-        let scripts = versions.map(|statements| {
-            let mut script = script("POST /star; set likes 1 id=1 slug=a owner=7 hidden=f version=1; 200");
-            let step = |shape: &&str| {
-                let action = shape.split(' ').next().unwrap().to_uppercase();
-                let call = Call { shape: (*shape).to_owned(), ..call(Verb::Write, &action, "likes") };
-                Step::of(&call, "web", "db", 0)
-            };
-            script.exchanges.last_mut().unwrap().path = statements.iter().map(step).collect();
-            script
-        });
+        let scripts = versions.map(|own| recording("id=1 slug=a owner=7 hidden=f version=1", &[], own));
         lost(scripts.each_ref()).into_iter().flat_map(|one| one.wrong).collect()
+    }
+
+    const GUARDED: &str = "delete from likes where id = ? and owner = ?";
+    const BARE: &str = "delete from likes where id = ?";
+
+    #[test]
+    fn what_other_operations_send_neither_excuses_nor_blames_one() {
+        let check = "select id from likes where id = ? and owner = ?";
+        for (beside, old, new, count) in [
+            (&[GUARDED, BARE][..], &[GUARDED][..], &[BARE][..], 1),
+            (&[check], &[GUARDED], &[check, BARE], 0),
+            (&[], &[check, GUARDED], &[check, BARE], 0),
+        ] {
+            let scripts = [old, new].map(|own| recording("id=1 owner=7", beside, own));
+            assert_eq!(lost(scripts.each_ref()).len(), count, "{old:?} {new:?}");
+        }
+    }
+
+    #[test]
+    fn a_column_may_be_renamed_or_dropped_with_its_condition() {
+        let old = recording("id=1 owner=7", &[], &[GUARDED]);
+        for (row, new) in [("id=1 user=7", "delete from likes where id = ? and user = ?"), ("id=1", BARE)] {
+            assert_eq!(lost([&old, &recording(row, &[], &[new])]), [], "{row}");
+        }
     }
 
     #[test]

@@ -5,7 +5,7 @@ use crate::observe::operations::Operations;
 use crate::observe::step::Kind;
 use crate::requests;
 use crate::stores::files;
-use crate::study::Footprint;
+use crate::study::{Footprint, Syncs};
 use sim::history::Digest;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -48,30 +48,30 @@ fn footprint(exchanges: &[&Exchange], synced: &BTreeSet<String>) -> Footprint {
         is_synced: commits
             .then(|| exchanges.iter().any(|one| synced.contains(&requests::kind(&one.request)))),
         is_cached: repeats.map(|pair| !has_query(pair[1])).max(),
-        synced_folders: synced_folders(served().copied()),
+        files: served().filter_map(|exchange| syncs(exchange)).collect(),
         repeat: None,
     }
 }
 
-fn synced_folders<'a>(exchanges: impl Iterator<Item = &'a Exchange>) -> BTreeMap<String, bool> {
-    let mut all = BTreeMap::new();
-    for Exchange { path, before, after, label, .. } in exchanges {
-        let Some(synced) = &label.synced else { continue };
-        let writes =
-            path.iter().filter(|step| step.to == files::ROLE && step.is_write && !step.is_background);
-        for folder in BTreeSet::from_iter(writes.flat_map(|step| &step.objects)) {
-            let [before, after] = [before, after].map(|tables| tables.get(folder).map(|table| &table.rows));
-            let is_changed = |name: &&String| {
-                let [old, new] = [before, after].map(|rows| Some(&rows?.get(*name)?.fields));
-                old != new
-            };
-            for name in before.into_iter().chain(after).flat_map(BTreeMap::keys).filter(is_changed) {
-                *all.entry(folder.clone()).or_insert(true) &=
-                    synced.contains(&(folder.clone(), name.clone()));
-            }
+/// By folder, the files that it changes while its user waits; `None` if there are none, or the run doesn't record their syncs.
+fn syncs(Exchange { path, before, after, label, .. }: &Exchange) -> Option<BTreeMap<String, Syncs>> {
+    let (synced, mut all) = (label.synced.as_ref()?, BTreeMap::<_, Syncs>::new());
+    let writes = path.iter().filter(|step| step.to == files::ROLE && step.is_write && !step.is_background);
+    for folder in BTreeSet::from_iter(writes.flat_map(|step| &step.objects)) {
+        let [before, after] = [before, after].map(|tables| tables.get(folder).map(|table| &table.rows));
+        let is_changed = |name: &&String| {
+            let [old, new] = [before, after].map(|rows| Some(&rows?.get(*name)?.fields));
+            old != new
+        };
+        for name in
+            BTreeSet::from_iter(before.into_iter().chain(after).flat_map(BTreeMap::keys).filter(is_changed))
+        {
+            let own = all.entry(folder.clone()).or_default();
+            let is_synced = synced.contains(&(folder.clone(), name.clone()));
+            *(if is_synced { &mut own.synced } else { &mut own.unsynced }) += 1;
         }
     }
-    all
+    Some(all).filter(|all| !all.is_empty())
 }
 
 /// By table, the columns of the rows that the recording has seen.

@@ -9,8 +9,12 @@ use crate::requests::vary::{self, Place};
 use crate::study::Repeat;
 use crate::{fields, requests};
 use invariants::outcomes::{Circumstance, Comparison, Disturbance, Entry, Outcome, Reference, Trial};
+use sim::time::sleep;
 use std::collections::BTreeMap;
 use std::time::Duration;
+
+/// Between a write and its repeat. A name or key with a time in whole seconds would else look like a check for repeats.
+const APART: Duration = Duration::from_millis(1100);
 
 impl Lab {
     /// Sends another request for the same things. Their calls mustn't share an idempotency key, or the receiver drops the second.
@@ -79,8 +83,7 @@ impl Lab {
         self.lesson.api.is_none() && sent.into_iter().any(is_own)
     }
 
-    /// What a repeat of each write does, unless that must act only once and so has a question of its own. Nothing says whether
-    /// another may act twice, but the other version does.
+    /// What a repeat of each write does, for a comparison with another version. A write that must act only once has a question of its own.
     pub(super) async fn second_effects(&self) -> BTreeMap<String, Repeat> {
         let mut all = BTreeMap::new();
         for (index, Operation { name, exchanges, .. }) in self.operations.all.iter().enumerate() {
@@ -93,7 +96,7 @@ impl Lab {
             {
                 continue;
             }
-            // A row for each minute may come or not.
+            // If rows are kept per period, the result depends on when the period ends.
             if let Some(repeat) = self.second_effect(exchanges[0]).await
                 && self.second_effect(exchanges[0]).await.as_ref() == Some(&repeat)
             {
@@ -107,21 +110,18 @@ impl Lab {
         let recorded = self.exchange(exchange);
         let mut scene =
             Scene::new(self, recorded.before.clone(), vec![Actor::recorded(self, exchange)]).without_reads();
-        let twice = scene.serial(&Order::of(&[0, 0])).await.ok()?;
-        let is_doubled = |entry: &Entry| {
-            let count =
-                |all: &[Entry]| all.iter().filter(|own| own.part == entry.part && is_new_row(own)).count();
-            let (once, both) = (count(&recorded.entries), count(&twice.entries));
-            (both >= once).then(|| (entry.part.name().to_owned(), both > once))
+        let once = scene.serial(&Order::of(&[0])).await.ok()?.entries;
+        sleep(APART).await;
+        let is_served = scene.send(0).await?.status < 400;
+        scene.settle().await;
+        let twice = scene.changes().await.ok()?;
+        let is_doubled = |Entry { part, .. }: &Entry| {
+            let count = |all: &[Entry]| all.iter().filter(|own| own.part == *part && is_new_row(own)).count();
+            (part.name().to_owned(), count(&twice) > count(&once))
         };
         Some(Repeat {
-            is_served: twice.answers[0].as_ref()?.status? < 400,
-            doubles: recorded
-                .entries
-                .iter()
-                .filter(|entry| is_new_row(entry))
-                .filter_map(is_doubled)
-                .collect(),
+            is_served,
+            doubles: once.iter().filter(|entry| is_new_row(entry)).map(is_doubled).collect(),
         })
     }
 

@@ -29,7 +29,7 @@ impl Application {
         self.wire.borrow_mut().end_idle();
     }
 
-    /// The disks have been replaced. A plan that `keeps_files` replays with those of nodes that don't start again.
+    /// The disks have been replaced. Plans up to 0.10.0 set `keeps_files`: a stopped node then still seems to have its files.
     pub(crate) fn forget_disks(&self, keeps_files: bool) {
         let mut wire = self.wire.borrow_mut();
         wire.disks.forget_transactions();

@@ -69,6 +69,8 @@ pub(crate) struct Files {
     /// The open files with the number of a process, which are no data unless that changes without a restart. Each has that
     /// number, and which start of its node has written it.
     locks: BTreeMap<Id, (File, [u32; 2])>,
+    /// The tables that had files on disks which are replaced since. They still exist, so that a missing write shows.
+    emptied: BTreeSet<String>,
     /// Once the recording is made: the tables that its requests change, and whether reads do.
     learned: Option<BTreeMap<String, bool>>,
 }
@@ -241,7 +243,7 @@ impl Files {
         }
         let is_folder =
             action == Action::MakeFolder || file.entry.as_ref().is_some_and(|entry| entry.is_folder());
-        (self.has_begun && !is_folder && self.counts(file) && self.caveat(file).is_none())
+        (self.has_begun && !is_folder && self.counts(file) && self.caveat(&file.table).is_none())
             .then(|| file.table.clone())
     }
 
@@ -262,7 +264,8 @@ impl Files {
     /// All disks have been replaced. A node's files count again once it uses its disk, so another version doesn't seem to have them.
     pub(crate) fn forget_contents(&mut self) {
         for file in self.all.values_mut().filter(|file| !file.is_left) {
-            (file.stamp, file.entry, file.row) = (None, None, None);
+            self.emptied.extend(file.row.take().map(|_| file.table.clone()));
+            (file.stamp, file.entry) = (None, None);
         }
     }
 
@@ -275,9 +278,9 @@ impl Files {
             .for_each(|(_, file)| file.is_left = true);
     }
 
-    fn caveat(&self, file: &File) -> Option<&'static str> {
-        let is_of_reads = self.learned.as_ref().is_some_and(|all| all.get(&file.table) == Some(&true));
-        self.caveats.get(&file.table).copied().or(is_of_reads.then_some(READS))
+    fn caveat(&self, table: &str) -> Option<&'static str> {
+        let is_of_reads = self.learned.as_ref().is_some_and(|all| all.get(table) == Some(&true));
+        self.caveats.get(table).copied().or(is_of_reads.then_some(READS))
     }
 
     /// Whether programs append to the files of `table`, and none has read one.
@@ -299,7 +302,7 @@ impl Files {
 
     /// Whether its content is read and restored.
     fn is_kept(&self, file: &File) -> bool {
-        self.caveat(file).is_none_or(|caveat| caveat == READS)
+        self.caveat(&file.table).is_none_or(|caveat| caveat == READS)
     }
 
     /// From now on, only these tables count, each with whether reads change it.
@@ -357,18 +360,15 @@ impl Files {
         }
         let is_draft =
             |file: &&File| is_direct(file) && file.original.is_none() && !self.direct.contains(&file.table);
-        let mut tables = BTreeMap::<String, Table>::new();
+        let empty = |name: &String| {
+            let (role, object, caveat) = (ROLE.to_owned(), name.clone(), self.caveat(name));
+            Table { role, object, has_key: true, caveat, ..Table::default() }
+        };
+        let emptied = self.emptied.iter().filter(|name| !self.is_dropped(name));
+        let mut tables = BTreeMap::from_iter(emptied.map(|name| (name.clone(), empty(name))));
         for file in self.all.values().filter(|file| !is_draft(file)) {
             let Some(row) = file.row.clone() else { continue };
-            let name = file.table.clone();
-            let (role, object, caveat) = (ROLE.to_owned(), name.clone(), self.caveat(file));
-            let table = tables.entry(name).or_insert(Table {
-                role,
-                object,
-                has_key: true,
-                caveat,
-                ..Table::default()
-            });
+            let table = tables.entry(file.table.clone()).or_insert_with_key(empty);
             table.add(row.fields[1].1.clone().unwrap_or_default(), row);
         }
         let contents = self.all.iter().map(|(id, file)| (id.clone(), file.entry.clone())).collect();

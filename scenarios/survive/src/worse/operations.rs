@@ -31,10 +31,21 @@ struct Loss {
     since: Option<Release>,
 }
 
-/// The first folder whose files only the `old` version syncs.
+/// The first folder in which the `new` version leaves files unsynced in place of synced ones. A further file may be a cache.
 fn unsynced_folder([old, new]: [&Footprint; 2]) -> Option<&String> {
-    let mut synced = old.synced_folders.iter().filter(|(_, is_synced)| **is_synced).map(|(folder, _)| folder);
-    synced.find(|folder| new.synced_folders.get(*folder) == Some(&false))
+    let total = |footprint: &Footprint, folder: &String| {
+        let all = footprint.files.iter().filter_map(|folders| folders.get(folder));
+        all.fold((0, 0), |(synced, unsynced), one| (synced + one.synced, unsynced + one.unsynced))
+    };
+    old.files.iter().flat_map(BTreeMap::keys).find(|folder| {
+        let [before, now] = [old, new].map(|footprint| total(footprint, folder));
+        now.0 < before.0 && now.1 > before.1
+    })
+}
+
+/// Whether one of its requests changes files, and syncs none of them.
+fn may_sync_nothing(footprint: &Footprint) -> bool {
+    footprint.files.iter().any(|folders| folders.values().all(|one| one.synced == 0))
 }
 
 /// The first table that gets a second row from a repeat only in the `new` version.
@@ -134,34 +145,43 @@ impl Operations {
         Some(id.to_string())
     }
 
-    /// The worst in which the recording of the operation `name` has fallen behind the old one.
-    fn loss(&self, name: &str) -> Option<Loss> {
-        let [old, new] = self.both(name)?;
+    fn lost_sync(&self, name: &str, [old, new]: [&Footprint; 2]) -> Option<Loss> {
         // A checkpoint syncs some commits by chance.
         let was_durable = self.old.values().all(|one| one.is_synced != Some(false));
-        let warning = |kind, headline| Loss { kind, headline, fails: false, since: None };
-        Some(if was_durable && (old.is_synced, new.is_synced) == (Some(true), Some(false)) {
-            let headline = format!("{name} no longer syncs its commit, so a power loss can undo it");
-            Loss { fails: true, ..warning(Kind::Unsynced, headline) }
-        } else if let Some(folder) = unsynced_folder([old, new]) {
-            // If it syncs other data, those files may be a cache of that.
-            let fails = new.databases.is_empty() && !new.synced_folders.values().any(|is_synced| *is_synced);
-            let headline =
-                format!("{name} no longer syncs its files in {folder}, so a power loss can undo it");
-            Loss { kind: Kind::Unsynced, headline, fails, since: Some(Release::V0_11) }
-        } else if let Some(table) = doubled_table([old, new]) {
+        let (what, fails, since) =
+            if was_durable && (old.is_synced, new.is_synced) == (Some(true), Some(false)) {
+                ("its commit".to_owned(), true, None)
+            } else {
+                // Beside any other store, the files may be a cache of that.
+                let fails = new.callees.len() == 1 && may_sync_nothing(new) && !may_sync_nothing(old);
+                (format!("its files in {}", unsynced_folder([old, new])?), fails, Some(Release::V0_11))
+            };
+        let headline = format!("{name} no longer syncs {what}, so a power loss can undo it");
+        Some(Loss { kind: Kind::Unsynced, headline, fails, since })
+    }
+
+    /// All in which the recording of the operation `name` has fallen behind the old one.
+    fn losses(&self, name: &str) -> Vec<Loss> {
+        let Some(both @ [old, new]) = self.both(name) else { return Vec::new() };
+        let mut all = Vec::from_iter(self.lost_sync(name, both));
+        all.extend(doubled_table(both).map(|table| Loss {
+            kind: Kind::Twice,
+            headline: format!("{name} now adds to {table} again if it is sent twice"),
             // What was refused may be allowed now, and the same steps leave room for chance.
-            let fails = old.repeat.as_ref().is_some_and(|one| one.is_served) && old.steps != new.steps;
-            let headline = format!("{name} now adds to {table} again if it is sent twice");
-            Loss { kind: Kind::Twice, headline, fails, since: Some(Release::V0_11) }
-        } else if new.took_ns > crate::SECOND_NS.max(SLOWER * old.took_ns) {
+            fails: old.repeat.as_ref().is_some_and(|one| one.is_served) && old.steps != new.steps,
+            since: Some(Release::V0_11),
+        }));
+        let warning = |kind, headline| Loss { kind, headline, fails: false, since: None };
+        if new.took_ns > crate::SECOND_NS.max(SLOWER * old.took_ns) {
             let [now, before] = [new, old].map(|one| seconds(one.took_ns));
-            warning(Kind::Slower, format!("{name} takes {now}, and took {before}"))
+            all.push(warning(Kind::Slower, format!("{name} takes {now}, and took {before}")));
         } else if old.is_cached == Some(true) && new.is_cached == Some(false) {
-            warning(Kind::Uncached, format!("{name} now asks the database each time that it is repeated"))
-        } else {
-            return None;
-        })
+            all.push(warning(
+                Kind::Uncached,
+                format!("{name} now asks the database each time that it is repeated"),
+            ));
+        }
+        all
     }
 
     /// What the recordings show to be worse, without any fault. `change` says what differs.
@@ -172,8 +192,7 @@ impl Operations {
         uses: &mut Vec<Accepted>,
     ) -> Vec<Answer> {
         let fingerprint = fingerprint(change);
-        let finding = |name: &String| {
-            let Loss { kind, headline, fails, since } = self.loss(name)?;
+        let finding = |(name, Loss { kind, headline, fails, since }): (&String, Loss)| {
             let is_unsynced = kind == Kind::Unsynced;
             let lines = [name, "any"].map(|name| accepting(WORSE, kind.accept_word(), name));
             let mut evidence = Vec::from_iter(change.iter().map(|line| format!("change: {line}")));
@@ -206,7 +225,9 @@ impl Operations {
                 ..Answer::default()
             })
         };
-        self.new.keys().filter_map(finding).collect()
+        let losses =
+            self.new.keys().flat_map(|name| self.losses(name).into_iter().map(move |loss| (name, loss)));
+        losses.filter_map(finding).collect()
     }
 }
 

@@ -113,7 +113,7 @@ fn reported(mut all: Vec<Regression>, operations: &Operations) -> Vec<Answer> {
 }
 
 fn grade(answers: &[Answer]) -> &'static str {
-    match answers.first().and_then(Answer::severity) {
+    match answers.iter().filter_map(Answer::severity).min() {
         Some(severity) if severity.fails() => "fails",
         Some(_) => "warns",
         None => "passes",
@@ -243,10 +243,6 @@ fn the_three_worst_findings_of_new_operations_warn() {
 #[test]
 fn a_lost_sync_fails_and_a_much_slower_answer_or_a_lost_cache_warns() {
     let synced = |is| Footprint { is_synced: Some(is), ..Footprint::default() };
-    let files = |data, cache| Footprint {
-        synced_folders: [("files:/data".to_owned(), data), ("files:/cache".to_owned(), cache)].into(),
-        ..Footprint::default()
-    };
     let cached = |is_cached| Footprint { is_cached, ..Footprint::default() };
     let takes =
         |milliseconds: u64| Footprint { took_ns: milliseconds * MILLISECOND_NS, ..Footprint::default() };
@@ -254,18 +250,41 @@ fn a_lost_sync_fails_and_a_much_slower_answer_or_a_lost_cache_warns() {
         (synced(true), synced(false), "fails"),
         (synced(false), synced(false), "passes"),
         (synced(true), synced(true), "passes"),
-        (files(true, true), files(false, false), "fails"),
-        (files(true, false), files(false, false), "fails"),
-        (files(true, true), files(true, false), "warns"),
-        (files(true, false), files(true, false), "passes"),
-        (files(false, false), files(true, true), "passes"),
-        (files(true, true), Footprint::default(), "passes"),
         (takes(400), takes(1300), "warns"),
         (takes(500), takes(1300), "passes"),
         (takes(10), takes(900), "passes"),
         (cached(Some(true)), cached(Some(false)), "warns"),
         (cached(Some(false)), cached(Some(false)), "passes"),
         (cached(None), cached(Some(false)), "passes"),
+    ] {
+        let case = format!("{old:?} {new:?}");
+        let answers = operations(old, new).findings(&AcceptLines::default(), &[], &mut Vec::new());
+        assert_eq!(grade(&answers), expected, "{case}");
+    }
+}
+
+/// An operation with one request, which has so many synced and unsynced files in two folders.
+fn with_files(data: [usize; 2], cache: [usize; 2]) -> Footprint {
+    let folder =
+        |(name, [synced, unsynced]): (&str, [usize; 2])| (name.to_owned(), judge::Syncs { synced, unsynced });
+    let files = vec![[("files:/data", data), ("files:/cache", cache)].map(folder).into()];
+    Footprint { files, callees: ["disk".to_owned()].into(), ..Footprint::default() }
+}
+
+#[test]
+fn files_that_were_synced_must_stay_so_unless_they_may_be_a_cache() {
+    let (synced, unsynced) = ([1, 0], [0, 1]);
+    let callees = BTreeSet::from(["disk", "redis"].map(str::to_owned));
+    for (old, new, expected) in [
+        (with_files(synced, synced), with_files(unsynced, unsynced), "fails"),
+        (with_files(synced, unsynced), with_files(unsynced, unsynced), "fails"),
+        (with_files(synced, synced), with_files(synced, unsynced), "warns"),
+        (with_files(synced, synced), Footprint { callees, ..with_files(unsynced, unsynced) }, "warns"),
+        (with_files(synced, unsynced), with_files(synced, unsynced), "passes"),
+        (with_files(synced, synced), with_files([1, 1], synced), "passes"),
+        (with_files([2, 0], synced), with_files(synced, synced), "passes"),
+        (with_files(unsynced, unsynced), with_files(synced, synced), "passes"),
+        (with_files(synced, synced), Footprint::default(), "passes"),
     ] {
         let case = format!("{old:?} {new:?}");
         let answers = operations(old, new).findings(&AcceptLines::default(), &[], &mut Vec::new());
@@ -283,6 +302,11 @@ fn a_write_that_could_be_repeated_safely_must_stay_so() {
     let doubling = || write("insert", true, "db.likes", true);
     for (old, new, expected) in [
         (write("check", true, "db.likes", false), doubling(), "fails"),
+        (
+            Footprint { files: with_files([1, 0], [1, 0]).files, ..write("check", true, "db.likes", false) },
+            Footprint { files: with_files([1, 0], [0, 1]).files, ..doubling() },
+            "fails",
+        ),
         (write("check", false, "db.likes", false), doubling(), "warns"),
         (write("insert", true, "db.likes", false), doubling(), "warns"),
         (write("check", true, "db.likes", true), doubling(), "passes"),

@@ -37,8 +37,6 @@ struct Writing {
     logged: usize,
     access: Access,
     process: i32,
-    /// Which start of its node that process belongs to. A later one has the same numbers again.
-    start: Option<u32>,
     gate: Option<Stream>,
 }
 
@@ -46,9 +44,7 @@ impl Writing {
     /// Whether it goes on when `process` of `node` gives a lock back. Readers do that too, and so does a writer that has lost.
     fn outlasts(&self, node: NodeIndex, process: i32) -> bool {
         let is_alive = || linux::inspect::processes().iter().any(|one| one.number == self.process);
-        (self.access.node, self.process) != (node, process)
-            && sim::control::process(self.access.node) == self.start
-            && sim::control::on(self.access.node, is_alive)
+        (self.access.node, self.process) != (node, process) && sim::control::on(self.access.node, is_alive)
     }
 }
 
@@ -344,8 +340,7 @@ impl Wire {
             // Only a change is work. A worker may take the lock for each look.
             self.last_step_ns = last_step_ns;
         }
-        let start = sim::control::process(node);
-        self.disks.waiting.insert((node, thread), Writing { step, logged, access, process, start, gate });
+        self.disks.waiting.insert((node, thread), Writing { step, logged, access, process, gate });
         gate
     }
 
