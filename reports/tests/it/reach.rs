@@ -69,6 +69,18 @@ impl Project {
         self.run(RECORD, 0, &["? 1 of 3 changed lines;", &unreached, &declared, offer]);
         assert_eq!(self.functions(), json!({"GET /price": ["price"], "GET /total": ["price"]}));
     }
+
+    /// The shop's condition in that `line` gets another limit. `build` makes its program.
+    #[track_caller]
+    fn assert_condition(&self, file: &str, line: usize, build: &str) {
+        let with_limits = |[old, new]: [u8; 2]| {
+            let edit = |limit| format!("sed -i -E '/^ +if |^\tif /s/> [0-9]+/> {limit}/' {file}; {build}");
+            format!("(cd ../old/app; {}); (cd app; {}); {RECORD}", edit(old), edit(new))
+        };
+        let place = format!("both ways:\n  app/{file}:{line} in price: `if ");
+        self.run(&with_limits([21, 30]), 0, &[&place, "no request takes its branch"]);
+        self.run(&with_limits([2, 1]), 0, &[&place, "every request takes its branch"]);
+    }
 }
 
 fn has(program: &str) -> bool {
@@ -118,6 +130,53 @@ fn php_is_measured() {
     if has("php") {
         Project::new("shop.php", "php -n -S 0.0.0.0:8000 shop.php", "true")
             .assert_shop("shop.php", [4, 9, 20]);
+    }
+}
+
+#[test]
+#[ignore = "slow: it measures both versions in six languages"]
+fn a_changed_condition_that_goes_one_way_is_named_in_each_language() {
+    needs_programs!();
+    let jar = "javac -d . Shop.java; jar cfe shop.jar shop.Shop shop; rm -r shop";
+    for (program, file, command, build, line) in [
+        ("python3", "shop.py", "python3 -S shop.py", "true", 7),
+        ("node", "shop.js", "node shop.js", "true", 7),
+        ("ruby", "shop.rb", "ruby --disable-gems shop.rb", "true", 6),
+        ("php", "shop.php", "php -n -S 0.0.0.0:8000 shop.php", "true", 8),
+        ("go", "shop.go", "/app/shop", "go build shop.go", 12),
+        ("javac", "Shop.java", "java -jar shop.jar", jar, 10),
+    ] {
+        if has(program) {
+            Project::new(file, command, "true").assert_condition(file, line, build);
+        }
+    }
+}
+
+#[test]
+fn a_removed_check_gets_no_plain_yes_until_a_request_meets_it() {
+    needs_programs!();
+    let project = Project::bank();
+    let words = [
+        "Can it roll out? yes, but a changed condition isn't tested both ways",
+        "1 of 1 changed line; 1 changed condition not tested both ways",
+        "app/bank.py:36 in Handler.do_POST: `if int(wallet) > 99:`: no request takes its branch",
+    ];
+    let check = r"sed -i '35a\        if int(wallet) > 99:\n            return self.answer(404, {})' ../old/app/bank.py";
+    project.run(&format!("{check}; {SURVIVE} --json ../json"), 0, &words);
+    project.run("cat ../json", 0, &[r#""kind":"one-sided""#, r#""old-line":36"#, r#""branch":"never""#]);
+    let unknown = r"printf '\nPOST http://localhost:8000/wallets/100/deposit\nAuthorization: Bearer {{token}}\nHTTP 200\n'";
+    let text = project.run(&format!("{unknown} >>requests.hurl; {RECORD}"), 0, &["? 1 of 1 changed line\n"]);
+    assert!(!text.contains("both ways"), "{text}");
+}
+
+#[test]
+fn a_check_in_one_line_is_tested_if_a_request_skips_what_follows_it() {
+    needs_programs!();
+    for (path, is_listed) in [("/other", true), ("/total", false)] {
+        let project = Project::new("shop.py", "python3 -S shop.py", "true");
+        let check = format!(r#"sed -i '7i\    if path == "{path}": return ""' ../old/app/shop.py"#);
+        let text = project.run(&format!("{check}; {RECORD}"), 0, &[]);
+        assert_eq!(text.contains("app/shop.py:7 in price: `if path =="), is_listed, "{text}");
     }
 }
 

@@ -24,7 +24,7 @@ pub use builds::{ChangedFile, Compiled};
 pub use contents::{Line, differing, sources};
 pub use declared::Declared;
 pub use diff::Diff;
-pub use merge::with_own_secrets;
+pub use merge::{with_own_secrets, with_users_of};
 pub use revision::{Checkout, is_revision};
 
 use anyhow::{Result, ensure};

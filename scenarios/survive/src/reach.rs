@@ -1,12 +1,15 @@
-//! Measures which lines of a change the team's requests run, in one run of the new version with probes. That is never judged or stored.
+//! Measures which lines of a change the team's requests run, in runs with probes. Those are never judged or stored.
 //!
 //! ```text
-//! changed files --diff--> edits --run with probes--> outlines, hits --tally--> Reach
+//! changed files --diff--> edits --new version with probes--> outlines, hits --tally--> Reach
+//! edits --conditions--> lost conditions --old version with probes--> outlines, hits --sides--> OneSided
 //! ```
 
 mod answers;
+mod conditions;
 mod diff;
 mod edits;
+mod sides;
 mod tally;
 mod words;
 
@@ -16,14 +19,15 @@ use crate::roles;
 use crate::seen::{Watcher, Watching};
 use crate::system::{System, unshared};
 pub(crate) use diff::hunks;
-use edits::Edits;
 pub(crate) use edits::name as name_of_file;
+use edits::{Edits, OldFile};
 use import::change::Comparison;
 use judge::change::Confinement;
 use judge::report::{Outcome, Request};
 use judge::{Failure, Reply, Report};
-use programs::stacks::coverage::{self, Coverage};
+use programs::stacks::coverage::{self, Coverage, Source};
 use serde::{Deserialize, Serialize};
+use sides::Sides;
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -40,6 +44,9 @@ pub struct Reach {
     pub at_start: usize,
     /// The others. Files that no program loads come last.
     pub unreached: Vec<Unreached>,
+    /// The conditions that the change removes or alters, and at which the requests aren't seen to go both ways.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub one_sided: Vec<OneSided>,
     /// The number of changed functions of libraries that have run; `None` if no library is watched.
     pub library_functions: Option<usize>,
     /// What has changed too, and is in none of these numbers.
@@ -99,6 +106,35 @@ pub struct Unreached {
     pub is_loaded: bool,
 }
 
+/// A condition of the old version that the new one lacks. No request shows what it was for.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct OneSided {
+    /// That of the new version, from the current folder.
+    pub file: String,
+    /// Empty if it has no name.
+    pub function: String,
+    /// Its first line in the old version.
+    pub old_line: usize,
+    /// The code in that line.
+    pub text: String,
+    /// For which requests the old version has taken its branch.
+    pub branch: Branch,
+}
+
+/// For which of the requests that get to a condition its branch is taken.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Branch {
+    /// For none.
+    Never,
+    /// For all.
+    Always,
+    /// No probe can tell.
+    #[default]
+    Unknown,
+}
+
 /// A changed file, or a part of one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Unmeasured {
@@ -152,8 +188,9 @@ pub struct Offer {
 }
 
 impl System<'_> {
-    /// Measures what its requests run of the files that `comparison` has found changed. `on_run` is called if that takes a run.
-    pub fn reach(&self, comparison: &Comparison, extent: Extent, on_run: impl FnOnce()) -> Reach {
+    /// Measures what its requests run of the files that `comparison` has found changed. `old` is the plan of the old version.
+    /// `on_run` is called if that takes a run.
+    pub fn reach(&self, old: &Plan, comparison: &Comparison, extent: Extent, on_run: impl FnOnce()) -> Reach {
         let mut plan = judge::touring(&self.plan_for_judge());
         let edits = Edits::of(&[&comparison.files[..], &comparison.sources].concat(), &plan);
         if edits.watched.is_empty() {
@@ -166,10 +203,16 @@ impl System<'_> {
                 plan.settings.insert(role.key("remember"), false.to_string());
             }
         }
-        match self.cover(&plan, &edits, extent) {
+        match self.cover(&plan, edits.watched.iter().map(|edit| edit.source.clone()).collect(), extent) {
             Ok((report, coverage)) => {
-                let failed = report.requests.iter().filter(|request| request.outcome == Outcome::Fails);
-                Reach { failed: failed.cloned().collect(), ..tally::tally(edits, &plan, &report, &coverage) }
+                let old_files = edits.old_files(old);
+                let mut reach = tally::tally(edits, &plan, &report, &coverage);
+                reach.failed =
+                    report.requests.into_iter().filter(|one| one.outcome == Outcome::Fails).collect();
+                if !old_files.is_empty() && !reach.operations.is_empty() {
+                    reach.one_sided = self.one_sided(old, &old_files);
+                }
+                reach
             }
             Err(_) if self.is_late() => {
                 edits.without_run(Some("`--time-limit` has ended that run".to_owned()))
@@ -179,9 +222,23 @@ impl System<'_> {
         }
     }
 
-    fn cover(&self, plan: &Plan, edits: &Edits, extent: Extent) -> Result<(Report, Coverage), String> {
+    /// The old version gets the new one's requests, so that the change itself can add those that are missing.
+    fn one_sided(&self, old: &Plan, files: &[OldFile]) -> Vec<OneSided> {
+        let old = self.with_plan(import::change::with_users_of(old.clone(), &self.plan));
+        let sources = files.iter().map(|one| one.source.clone()).collect();
+        let run = old.cover(&judge::sending(&old.plan_for_judge()), sources, Extent::Whole);
+        let mut all = Vec::new();
+        for (source, OldFile { file, conditions, .. }) in files.iter().enumerate() {
+            all.extend(conditions.iter().filter_map(|condition| match &run {
+                Ok((report, coverage)) => Sides { report, coverage }.judge(source, file, condition),
+                Err(_) => Some(sides::unseen(file, condition)),
+            }));
+        }
+        all
+    }
+
+    fn cover(&self, plan: &Plan, sources: Vec<Source>, extent: Extent) -> Result<(Report, Coverage), String> {
         crate::system::Activity::own().set("measuring which changed lines run");
-        let sources = Vec::from_iter(edits.watched.iter().map(|edit| edit.source.clone()));
         let watching = Arc::new(Mutex::new(Watching::for_script(plan, &self.idle)));
         let covered = Arc::<Mutex<Coverage>>::default();
         let shared = covered.clone();

@@ -7,7 +7,7 @@ public class Shop {
     static String name = "NEW";
 
     static String price(String path) {
-        if (path.equals("/never")) {
+        if (path.length() > 20) {
             return "NEW";
         }
         return String.join(

@@ -39,6 +39,19 @@ pub fn with_own_secrets(mut old: Plan, new: &Plan) -> Plan {
     old
 }
 
+/// `old`, with the requests of `new`.
+pub fn with_users_of(old: Plan, new: &Plan) -> Plan {
+    let mut old = with_own_secrets(old, new);
+    old.secrets.extend(new.secrets.clone());
+    for key in USERS.map(|key| format!("workload.{key}")) {
+        match new.settings.get(&key) {
+            Some(value) => old.settings.insert(key, value.clone()),
+            None => old.settings.remove(&key),
+        };
+    }
+    old
+}
+
 /// The plan of all versions. It gives the units of `change` their groups.
 pub(super) fn plan(
     [old, new]: [&Description; 2],

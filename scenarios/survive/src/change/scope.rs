@@ -20,6 +20,8 @@ pub enum Qualification {
     NotReached,
     /// Files have changed, and none has a line that is measured.
     NotMeasured,
+    /// The change removes or alters a condition at which the requests aren't seen to go both ways.
+    OneSided,
     /// The rules file accepts a difference.
     Accepted,
     /// The named branch has later commits that change a service, and the old version lacks them.
@@ -60,6 +62,10 @@ impl Qualification {
             Self::NotMeasured => {
                 ("but it isn't measured whether the changed files were used".to_owned(), None)
             }
+            Self::OneSided => (
+                "but a changed condition isn't tested both ways".to_owned(),
+                Some("Add a request that takes the other way"),
+            ),
             Self::Accepted => ("with what your rules file accepts".to_owned(), None),
             Self::MergeBase { branch } => {
                 let advice = format!(

@@ -31,10 +31,11 @@ fn failure(id: Id<'_>, question: String, broken: Broken) -> Answer {
 }
 
 impl Reach {
-    /// What limits a "yes", if files have changed and none of their lines is known to have run.
+    /// What limits a "yes", if files have changed and none of their lines is known to have run, or if a lost condition is untested.
     pub fn qualification(&self) -> Option<Qualification> {
         let is_open = self.not_measured.iter().any(|one| one.why != Obstacle::Exempt);
         match self.lines {
+            _ if !self.one_sided.is_empty() => Some(Qualification::OneSided),
             _ if self.reached > 0 => None,
             0 if self.library_functions == Some(0) && !is_open => Some(Qualification::NotReached),
             0 => (is_open && self.operations.is_empty()).then_some(Qualification::NotMeasured),

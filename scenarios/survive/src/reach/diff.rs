@@ -1,5 +1,6 @@
 //! The lines of code that one version of a file adds to another, and where it only deletes some.
 
+use programs::stacks::coverage::Runtime;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -16,10 +17,18 @@ pub(super) struct Diff {
 }
 
 /// A number and a text.
-type Line<'a> = (usize, &'a str);
+pub(super) type Line<'a> = (usize, &'a str);
+
+pub(super) fn comment_signs(runtime: Runtime) -> &'static [&'static str] {
+    match runtime {
+        Runtime::Python | Runtime::Ruby => &["#"],
+        Runtime::Php => &["//", "# "],
+        _ => &["//"],
+    }
+}
 
 /// The lines that are neither empty nor only comments. Those begin with one of `signs`.
-fn code<'a>(text: &'a str, signs: &[&str]) -> Vec<Line<'a>> {
+pub(super) fn code<'a>(text: &'a str, signs: &[&str]) -> Vec<Line<'a>> {
     // What ends the open comment or docstring.
     let mut closing: Option<&str> = None;
     let mut follows_head = false;
@@ -44,12 +53,12 @@ fn code<'a>(text: &'a str, signs: &[&str]) -> Vec<Line<'a>> {
     (1..).zip(text.trim_start_matches('\u{feff}').lines().map(str::trim_end)).filter(is_code).collect()
 }
 
-fn indent((_, text): &Line<'_>) -> usize {
+pub(super) fn indent((_, text): &Line<'_>) -> usize {
     text.len() - text.trim_start().len()
 }
 
 /// Whether it has more than brackets.
-fn says_something((_, text): &Line<'_>) -> bool {
+pub(super) fn says_something((_, text): &Line<'_>) -> bool {
     !["", "end"]
         .contains(&text.trim_matches(|letter: char| letter.is_whitespace() || "()[]{},;".contains(letter)))
 }
@@ -121,7 +130,7 @@ pub(crate) fn hunks(both: [&[&str]; 2]) -> Vec<[Range<usize>; 2]> {
 }
 
 /// The indexes of lines that stay, in order. A long file is first cut at a line that each version has once.
-fn common(old: &[Line<'_>], new: &[Line<'_>], depth: usize) -> Vec<[usize; 2]> {
+pub(super) fn common(old: &[Line<'_>], new: &[Line<'_>], depth: usize) -> Vec<[usize; 2]> {
     let is_equal = |(one, other): &(&Line<'_>, &Line<'_>)| one.1 == other.1;
     let head = old.iter().zip(new).take_while(is_equal).count();
     let tail = old[head..].iter().rev().zip(new[head..].iter().rev()).take_while(is_equal).count();

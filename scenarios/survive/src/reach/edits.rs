@@ -1,7 +1,8 @@
 //! Sorts the changed files into those that a probe can watch, and the others.
 #![expect(clippy::disallowed_methods, reason = "sources are files of the host")]
 
-use super::diff::Diff;
+use super::conditions::{self, Condition};
+use super::diff::{Diff, comment_signs};
 use super::{Obstacle, Reach, Unmeasured};
 use crate::lines::installed;
 use import::change::{ChangedFile, Compiled, differing};
@@ -29,6 +30,19 @@ pub(super) struct Edit {
     pub(super) diff: Diff,
     pub(super) source: Source,
     pub(super) is_minified: bool,
+    /// Its content in the old version.
+    before: Vec<u8>,
+}
+
+/// An edited file as the old version has it, with the conditions that the change removes or alters.
+pub(super) struct OldFile {
+    pub(super) file: String,
+    pub(super) source: Source,
+    pub(super) conditions: Vec<Condition>,
+}
+
+fn nodes(plan: &Plan, roles: &BTreeSet<String>) -> BTreeSet<usize> {
+    (0..plan.nodes.len()).filter(|node| roles.contains(&plan.nodes[*node].role)).collect()
 }
 
 impl Edit {
@@ -105,14 +119,6 @@ fn exemptions(plan: &Plan) -> Vec<FilePattern> {
     forms.flat_map(|form| [format!("{form}/**"), form]).filter_map(|form| FilePattern::new(&form)).collect()
 }
 
-fn comment_signs(runtime: Runtime) -> &'static [&'static str] {
-    match runtime {
-        Runtime::Python | Runtime::Ruby => &["#"],
-        Runtime::Php => &["//", "# "],
-        _ => &["//"],
-    }
-}
-
 impl Edits {
     pub(super) fn of(files: &[ChangedFile], plan: &Plan) -> Self {
         let mut all = BTreeMap::<_, (ChangedFile, BTreeSet<String>)>::new();
@@ -172,8 +178,7 @@ impl Edits {
             .filter(|path| Path::new(path).file_name() != Path::new(&named.file).file_name());
         source.path = renamed.unwrap_or_else(|| format!("/{}", named.file));
         source.lines = diff.lines();
-        source.nodes =
-            (0..plan.nodes.len()).filter(|node| named.roles.contains(&plan.nodes[*node].role)).collect();
+        source.nodes = nodes(plan, &named.roles);
         source.is_library = named.is_library;
         source.content = content;
         self.watched.push(Edit {
@@ -183,8 +188,33 @@ impl Edits {
             diff,
             source,
             is_minified,
+            before,
         });
         Ok(())
+    }
+
+    /// The team's files that lose a condition. `old` is the plan of the old version.
+    pub(super) fn old_files(&self, old: &Plan) -> Vec<OldFile> {
+        let own =
+            Vec::from_iter(self.watched.iter().filter(|edit| !edit.source.is_library && !edit.is_minified));
+        let texts =
+            Vec::from_iter(own.iter().map(|edit| {
+                [&edit.before, &edit.source.content].map(|bytes| String::from_utf8_lossy(bytes))
+            }));
+        let files = own.iter().zip(&texts).map(|(edit, [old, new])| (edit.runtime, [&**old, &**new]));
+        let mut lost = BTreeMap::<usize, Vec<Condition>>::new();
+        for (index, condition) in conditions::lost(&Vec::from_iter(files)) {
+            lost.entry(index).or_default().push(condition);
+        }
+        let old_file = |(index, conditions): (usize, Vec<Condition>)| {
+            let Edit { file, roles, source, before, .. } = own[index];
+            let mut source = source.clone();
+            source.content.clone_from(before);
+            source.lines = conditions.iter().flat_map(Condition::lines).collect();
+            source.nodes = nodes(old, roles);
+            OldFile { file: file.clone(), source, conditions }
+        };
+        lost.into_iter().map(old_file).collect()
     }
 
     /// Leaves the largest files out.

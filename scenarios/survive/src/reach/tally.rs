@@ -43,6 +43,11 @@ fn place(outline: &Outline, line: usize) -> Place {
     }
 }
 
+/// The index of the recorded request that is under way at that time.
+pub(super) fn request_at(report: &Report, at_ns: u64) -> Option<usize> {
+    report.requests.iter().position(|one| (one.during_ns[0]..one.during_ns[1]).contains(&at_ns))
+}
+
 /// What has made a statement run.
 #[derive(Default)]
 struct Causes {
@@ -93,7 +98,7 @@ impl Tally<'_> {
         let hits = lines.filter_map(|line| self.coverage.hits.get(&[source, function, line]));
         for (at_ns, node) in hits.flatten() {
             let has = |[from_ns, to_ns]: [u64; 2]| (from_ns..to_ns).contains(at_ns);
-            if let Some(request) = self.report.requests.iter().position(|one| has(one.during_ns)) {
+            if let Some(request) = request_at(self.report, *at_ns) {
                 causes.requests.insert(request);
             } else if let Some(tour) = self.report.tour.as_ref().filter(|tour| *at_ns >= tour.from_ns) {
                 causes.tries.extend(tour.tries.iter().position(|one| has(one.during_ns)));

@@ -1,6 +1,6 @@
 //! What a reader is told of a change's reach.
 
-use super::{Obstacle, Offer, Reach, Unmeasured, Unreached};
+use super::{Branch, Obstacle, Offer, OneSided, Reach, Unmeasured, Unreached};
 use sim::text::{counted, harmless};
 use std::collections::BTreeSet;
 use std::fmt;
@@ -41,6 +41,19 @@ impl fmt::Display for Unreached {
             (true, "") => formatter.write_str(&place(&self.file, &self.lines, RANGES_MAX[0])),
             (true, name) => write!(formatter, "{} in {name}", place(&self.file, &self.lines, RANGES_MAX[0])),
         }
+    }
+}
+
+impl fmt::Display for OneSided {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { file, function, old_line, text, branch } = self;
+        let within = if function.is_empty() { String::new() } else { format!(" in {function}") };
+        let seen = match branch {
+            Branch::Never => "no request takes its branch",
+            Branch::Always => "every request takes its branch",
+            Branch::Unknown => "hogwash can't see that requests go both ways",
+        };
+        write!(formatter, "{file}:{old_line}{within}: `{text}`: {seen}")
     }
 }
 
@@ -103,6 +116,11 @@ impl Reach {
             self.library_functions
                 .map(|count| format!("{} of libraries", counted(count, "changed function"))),
         );
+        let conditions = self.one_sided.len();
+        parts.extend(
+            (conditions > 0)
+                .then(|| format!("{} not tested both ways", counted(conditions, "changed condition"))),
+        );
         let files = self.not_measured.len();
         parts.extend((files > 0).then(|| format!("changes in {} aren't measured", counted(files, "file"))));
         (!parts.is_empty()).then(|| parts.join("; "))
@@ -132,6 +150,10 @@ impl Reach {
         }));
         let all = [
             ("not reached", unreached),
+            (
+                "conditions of the old version that the change removes or alters, and that aren't tested both ways",
+                some(self.one_sided.iter().map(ToString::to_string), most),
+            ),
             ("not measured", unmeasured.chain(self.error.clone()).collect()),
             (
                 "no other recorded operation updates the rows of these changed writes, so add one to race with them",

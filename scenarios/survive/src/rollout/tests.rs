@@ -51,7 +51,7 @@ fn first_line(whole: &Whole) -> String {
 type Edit = fn(&mut Whole);
 
 /// Each limit with its `kind` in JSON, and its words.
-const LIMITS: [(Edit, &str, &str); 10] = [
+const LIMITS: [(Edit, &str, &str); 11] = [
     (
         |whole| add_finding(whole, Harm::Fails, stage(StageKind::Both, false)),
         "needs-downtime",
@@ -77,6 +77,11 @@ const LIMITS: [(Edit, &str, &str); 10] = [
         |whole| whole.reach = Some(Reach { lines: 1, ..Reach::default() }),
         "not-reached",
         "but no changed line ran",
+    ),
+    (
+        |whole| whole.reach = Some(Reach { one_sided: vec![Default::default()], ..Reach::default() }),
+        "one-sided",
+        "but a changed condition isn't tested both ways",
     ),
     (leave_unmeasured, "not-measured", "but it isn't measured whether"),
     (|whole| accept(whole, LINE), "accepted", "with what your rules file accepts"),

@@ -16,8 +16,8 @@ use survive::system::System;
 
 const MEASURING: &str = "measuring which changed lines the requests run …";
 
-pub(super) fn measure(program: &Program, system: &System<'_>, comparison: &Comparison) -> Reach {
-    system.reach(comparison, Extent::Whole, || say(program, MEASURING))
+pub(super) fn measure(program: &Program, system: &System<'_>, old: &Plan, comparison: &Comparison) -> Reach {
+    system.reach(old, comparison, Extent::Whole, || say(program, MEASURING))
 }
 
 /// The requests that run changed code, if nothing else differs. Measures the `reach` for that, before the stages.
@@ -30,8 +30,9 @@ pub(super) fn confine(
 ) -> Option<Confinement> {
     // All shards must have the same stages, and only the last one measures.
     (arguments.shard.is_none() && !comparison.change.lacks_smoke_test).then_some(())?;
+    let reach = reach.insert(measure(program, system, old, comparison));
     let old = import::change::with_own_secrets(old.clone(), new);
-    survive::worse::confinement([&old, new], comparison, reach.insert(measure(program, system, comparison)))
+    survive::worse::confinement([&old, new], comparison, reach)
 }
 
 /// `record --from`. `keep` gets the result as a line of JSON.
@@ -42,9 +43,10 @@ pub(in crate::commands::survive) fn list(
     keep: impl FnOnce(&str) -> Result<()>,
 ) -> Result<Exit> {
     // The old version's files last as long as its checkout.
-    let Versions { new, comparison, checkout: _checkout, .. } = read(program, arguments, from)?;
+    let Versions { origin, new, comparison, checkout: _checkout, .. } = read(program, arguments, from)?;
     let Some(opened) = open(program, arguments, new)? else { return Ok(Exit::NothingRan) };
-    let reach = opened.system.reach(&comparison, Extent::UntilCovered, || say(program, MEASURING));
+    let reach =
+        opened.system.reach(&origin.plans[0], &comparison, Extent::UntilCovered, || say(program, MEASURING));
     if opened.is_stopped() {
         return Ok(opened.stopped());
     }
@@ -66,7 +68,11 @@ pub(in crate::commands::survive) fn list(
             None => println!("the change from {from} has no line of code to measure"),
         }
         // Offered requests stay last, since they are pasted.
-        if reach.failed.is_empty() && reach.error.is_none() && reach.unreached.is_empty() {
+        if reach.failed.is_empty()
+            && reach.error.is_none()
+            && reach.unreached.is_empty()
+            && reach.one_sided.is_empty()
+        {
             println!("\nNo recorded request fails. Next: `survive` with the same `--from` tests the rollout");
         }
     }

@@ -76,8 +76,9 @@ pub(super) fn add(
     // Measuring starts the system anew, and only a "yes" for requests rests on it.
     let is_needless = change.is_brief && (is_narrow || !whole.staged.serves());
     if !is_needless && (change.only.is_empty() || Selector::new(&change.only).names_several_regressions()) {
-        let reach =
-            whole.reach.get_or_insert_with(|| super::reach::measure(program, &opened.system, comparison));
+        let reach = whole
+            .reach
+            .get_or_insert_with(|| super::reach::measure(program, &opened.system, &plans[0], comparison));
         whole.further = opened.system.judge_reach(reach, &plans[0], change);
     }
     let (tally, found, journals) = match obstacle(arguments, &opened.system, whole, &answers) {

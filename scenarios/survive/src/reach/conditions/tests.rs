@@ -1,0 +1,100 @@
+use super::*;
+
+const PYTHON: &str = "def save(page, form):
+    latest = load(page)
+    if latest.version != form['version']:
+        return 409
+    if not page:
+        return 404
+    store(page)
+";
+
+fn first_lines(runtime: Runtime, old: &str, new: &str) -> Vec<usize> {
+    lost(&[(runtime, [old, new])]).iter().map(|(_, one)| *one.head.start()).collect()
+}
+
+#[test]
+fn a_condition_is_lost_if_it_is_removed_or_means_something_else() {
+    for (old, new) in [
+        ("    if latest.version != form['version']:\n        return 409\n", ""),
+        ("!=", ">"),
+        ("latest.version", "latest.revision"),
+        ("form['version']", "form['id']"),
+        ("']:", "'] and form['strict']:"),
+    ] {
+        assert_eq!(first_lines(Runtime::Python, PYTHON, &PYTHON.replace(old, new)), [3], "{new}");
+    }
+}
+
+#[test]
+fn a_condition_that_is_renamed_reformatted_or_has_another_branch_is_not_lost() {
+    for (old, new) in [
+        ("latest", "stored"),
+        ("page", "name"),
+        ("'", "\""),
+        (
+            "if latest.version != form['version']:",
+            "if (\n        latest.version\n        != form['version']\n    ):",
+        ),
+        ("not page:", "not page:  # if it is gone"),
+        ("if not", "elif not"),
+        ("409", "412"),
+        ("\n", "\r\n"),
+    ] {
+        assert_eq!(first_lines(Runtime::Python, PYTHON, &PYTHON.replace(old, new)), [0; 0], "{new}");
+    }
+}
+
+#[test]
+fn a_condition_that_moves_to_another_file_is_not_lost() {
+    let without = PYTHON.replace("    if not page:\n        return 404\n", "");
+    let helper = "def check(page):\n  if not page:\n    raise Missing\n";
+    assert_eq!(lost(&[(Runtime::Python, [PYTHON, &without]), (Runtime::Python, ["", helper])]), []);
+}
+
+#[test]
+fn of_equal_conditions_the_one_in_the_deleted_lines_is_lost() {
+    let call = |name: &str| format!("\terr = {name}()\n\tif err != nil {{\n\t\treturn err\n\t}}\n");
+    let old = ["a", "b", "c"].map(call).concat();
+    assert_eq!(first_lines(Runtime::Go, &old, &[call("a"), "\tb()\n".to_owned(), call("c")].concat()), [6]);
+}
+
+#[test]
+fn a_branch_and_what_follows_it_are_found_in_each_layout() {
+    for (runtime, text, head, branch, next, has_else) in [
+        (Runtime::Python, "if a:\n  b()\n  c()\nelse:\n  d()\ne()", 1..=1, Some(2..=3), Some(4..=5), true),
+        (Runtime::Go, "if a &&\n\tb {\n\tc()\n}\nd()", 1..=2, Some(3..=3), Some(5..=5), false),
+        (
+            Runtime::Php,
+            "if ($a == ')')\n{\n  b();\n}\nelse\n{\n  c();\n}",
+            1..=1,
+            Some(3..=3),
+            Some(5..=8),
+            true,
+        ),
+        (
+            Runtime::Node,
+            "} else if (a) {\n  b();\n} else {\n  c();\n}",
+            1..=1,
+            Some(2..=2),
+            Some(3..=5),
+            true,
+        ),
+        (Runtime::Node, "if (a) return;\nb();", 1..=1, None, Some(2..=2), false),
+        (Runtime::Ruby, "  return unless a\nend\ndef b", 1..=1, None, None, false),
+    ] {
+        let [(_, one)] = &lost(&[(runtime, [text, ""])])[..] else { panic!("not one condition in {text}") };
+        assert_eq!(
+            (&one.head, &one.branch, &one.next, one.has_else),
+            (&head, &branch, &next, has_else),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn braces_around_a_branch_change_no_condition_and_unless_is_not_if() {
+    assert_eq!(first_lines(Runtime::Node, "if (f(a)) return;", "if(f(a)) {\n  return;\n}"), [0; 0]);
+    assert_eq!(first_lines(Runtime::Ruby, "return if a", "if a\n  return\nend"), [0; 0]);
+    assert_eq!(first_lines(Runtime::Ruby, "return if a", "return unless a"), [1]);
+}
