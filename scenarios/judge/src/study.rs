@@ -81,13 +81,17 @@ pub struct Syncs {
     pub synced: usize,
     /// That of the others.
     pub unsynced: usize,
+    /// That of those others whose content is safe, but not their name.
+    pub unnamed: usize,
 }
 
 /// What a write does if it is sent a second time.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Repeat {
-    /// Whether it isn't refused.
+    /// Whether it gets an answer like the first.
     pub is_served: bool,
+    /// The tables whose new row has a value of the request.
+    pub with_sent_values: BTreeSet<String>,
     /// By table that has got a row the first time, whether it gets another.
     pub doubles: BTreeMap<String, bool>,
 }

@@ -540,6 +540,7 @@ fn check_end(end: u64) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::fs::volume::Synced;
 
     fn write_file(disk: &mut Disk, path: &str, length: usize, now_ns: u64) {
         let how = Opening { create: true, truncate: true };
@@ -571,7 +572,12 @@ mod tests {
     fn a_renamed_file_counts_as_synced_only_after_the_syncs_of_its_content_and_of_its_name() {
         const SECOND_NS: u64 = 1_000_000_000;
         for file_system in [FileSystem::Posix, FileSystem::Ext4] {
-            for (syncs_content, syncs_name) in [(true, true), (true, false), (false, true), (false, false)] {
+            for (syncs_content, syncs_name, expected) in [
+                (true, true, Synced::All),
+                (true, false, Synced::Content),
+                (false, true, Synced::Nothing),
+                (false, false, Synced::Nothing),
+            ] {
                 let mut disk = Disk::new(&DiskPlan::default(), Stream::named(1, "disk"));
                 disk.set_file_system(file_system);
                 write_file(&mut disk, "/draft", 3000, 1);
@@ -585,9 +591,10 @@ mod tests {
                     disk.sync_directory("/", SECOND_NS).result.unwrap();
                 }
                 let case = format!("{file_system:?} {syncs_content} {syncs_name}");
-                assert!(!disk.has_synced("/note", 0, SECOND_NS), "a sync takes time: {case}");
-                assert_eq!(disk.has_synced("/note", 0, 2 * SECOND_NS), syncs_content && syncs_name, "{case}");
-                assert_eq!(disk.has_synced("/draft", 0, 2 * SECOND_NS), syncs_name, "{case}");
+                assert_ne!(disk.synced("/note", 0, SECOND_NS), Synced::All, "a sync takes time: {case}");
+                assert_eq!(disk.synced("/note", 0, 2 * SECOND_NS), expected, "{case}");
+                let of_removed = if syncs_name { Synced::All } else { Synced::Nothing };
+                assert_eq!(disk.synced("/draft", 0, 2 * SECOND_NS), of_removed, "{case}");
             }
         }
     }
@@ -597,7 +604,7 @@ mod tests {
         let mut disk = Disk::new(&DiskPlan::default(), Stream::named(1, "disk"));
         write_file(&mut disk, "/note", 3000, 1);
         disk.write_back(2 * WRITE_BACK_AGE_NS);
-        assert!(!disk.has_synced("/note", 0, 2 * WRITE_BACK_AGE_NS));
+        assert_eq!(disk.synced("/note", 0, 2 * WRITE_BACK_AGE_NS), Synced::Nothing);
         assert_eq!(disk.power_loss(2 * WRITE_BACK_AGE_NS, Appends::Usual).0, 0);
     }
 

@@ -16,6 +16,18 @@ fn a_file_must_stay_synced() {
 
 #[test]
 #[ignore = "slow: it rehearses changes"]
+fn a_content_that_is_no_longer_synced_warns_also_if_its_name_never_was() {
+    needs_programs!();
+    let Some(project) = Project::new(&format!("{PAGES}; sed -i '/os.fsync(folder/d; /store(ATTIC/d' app.py"))
+    else {
+        return;
+    };
+    let words = ["Warning: PUT /pages/{id} no longer syncs its files in files:/data/"];
+    project.run(&format!("sed -i '/os.fsync(file/d' app.py; {WORSE}"), 0, &words);
+}
+
+#[test]
+#[ignore = "slow: it rehearses changes"]
 fn an_unsynced_name_beside_synced_data_warns_and_any_way_to_sync_all_passes() {
     needs_programs!();
     let Some(project) = Project::new(PAGES) else { return };

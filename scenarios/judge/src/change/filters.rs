@@ -11,28 +11,36 @@ const BEGINS: [&str; 3] = ["where", "on", "having"];
 const ENDS: [&str; 10] =
     ["select", "join", "set", "group", "order", "limit", "returning", "for", "conflict", "duplicate"];
 
+/// By table, its columns. All names are in lower case.
+type Columns = BTreeMap<String, BTreeSet<String>>;
+
 /// A warning for each statement of the `old` recording whose successor in the `new` one tests fewer columns.
 pub(super) fn lost([old, new]: [&Script; 2]) -> Vec<Finding> {
-    let surviving = columns(new);
-    let columns = &columns(old) | &surviving;
+    let [old_columns, new_columns] = [old, new].map(columns);
+    let columns = BTreeSet::from_iter(old_columns.values().chain(new_columns.values()).flatten().cloned());
     let tested = |step: &Step| tested(step.statement(), &columns);
     let now = statements(new);
     let mut findings = Vec::new();
     for (operation, before) in statements(old) {
         let Some(now) = now.get(&operation) else { continue };
         let added = Vec::from_iter(now.values().filter(|step| !before.contains_key(&step.key)));
-        // The check may have moved to another statement.
-        let moved = BTreeSet::from_iter(added.iter().flat_map(|step| tested(step)));
         for step in before.values().filter(|step| !now.contains_key(&step.key)) {
             let own = tested(step);
             let has_successor = added.iter().any(|next| {
                 (&next.to, &next.words) == (&step.to, &step.words) && tested(next).is_subset(&own)
             });
-            let was_redundant =
-                now.values().any(|other| other.objects == step.objects && tested(other).is_superset(&own));
-            let lost = own.difference(&moved).filter(|column| surviving.contains(*column));
+            let tables =
+                |step: &Step| BTreeSet::from_iter(step.objects.iter().map(|name| name.to_lowercase()));
+            // The check may have moved to another statement.
+            let neighbours = added.iter().filter(|next| !tables(next).is_disjoint(&tables(step)));
+            let moved = BTreeSet::from_iter(neighbours.flat_map(|next| tested(next)));
+            let has = |all: &Columns, column| {
+                tables(step).iter().any(|table| all.get(table).is_some_and(|own| own.contains(column)))
+            };
+            let is_gone = |column| has(&old_columns, column) && !has(&new_columns, column);
+            let lost = own.difference(&moved).filter(|column| !is_gone(*column));
             let lost = Vec::from_iter(lost.map(|column| format!("`{column}`"))).join(" and ");
-            if has_successor && !was_redundant && !lost.is_empty() {
+            if has_successor && !lost.is_empty() {
                 let text = format!(
                     "its {} no longer has a condition on {lost}, so it may reach rows that your recording lacks",
                     step.words
@@ -44,11 +52,16 @@ pub(super) fn lost([old, new]: [&Script; 2]) -> Vec<Finding> {
     findings
 }
 
-/// The names of all columns that `script` has seen, in lower case.
-fn columns(script: &Script) -> BTreeSet<String> {
-    let tables = script.exchanges.iter().flat_map(|exchange| exchange.after.values());
-    let fields = tables.filter_map(|table| table.rows.values().next()).flat_map(|row| &row.fields);
-    fields.map(|(column, _)| column.to_lowercase()).collect()
+/// The columns that `script` has seen.
+fn columns(script: &Script) -> Columns {
+    let mut all = Columns::new();
+    for table in script.exchanges.iter().flat_map(|exchange| exchange.after.values()) {
+        let fields = table.rows.values().next().into_iter().flat_map(|row| &row.fields);
+        all.entry(table.object.to_lowercase())
+            .or_default()
+            .extend(fields.map(|(column, _)| column.to_lowercase()));
+    }
+    all
 }
 
 /// By operation and key, the statements of `script`.
@@ -115,11 +128,18 @@ mod tests {
         for (beside, old, new, count) in [
             (&[GUARDED, BARE][..], &[GUARDED][..], &[BARE][..], 1),
             (&[check], &[GUARDED], &[check, BARE], 0),
-            (&[], &[check, GUARDED], &[check, BARE], 0),
         ] {
             let scripts = [old, new].map(|own| recording("id=1 owner=7", beside, own));
             assert_eq!(lost(scripts.each_ref()).len(), count, "{old:?} {new:?}");
         }
+    }
+
+    #[test]
+    fn an_unchanged_neighbour_with_the_same_condition_excuses_nothing() {
+        let count = "select count ( * ) from likes where owner = ?";
+        let found =
+            warnings([&[count, "select * from likes where owner = ?"], &[count, "select * from likes"]]);
+        assert!(matches!(&found[..], [one] if one.contains("on `owner`,")), "{found:?}");
     }
 
     #[test]

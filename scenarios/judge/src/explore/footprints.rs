@@ -6,6 +6,7 @@ use crate::observe::step::Kind;
 use crate::requests;
 use crate::stores::files;
 use crate::study::{Footprint, Syncs};
+use sim::fs::volume::Synced;
 use sim::history::Digest;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -67,8 +68,9 @@ fn syncs(Exchange { path, before, after, label, .. }: &Exchange) -> Option<BTree
             BTreeSet::from_iter(before.into_iter().chain(after).flat_map(BTreeMap::keys).filter(is_changed))
         {
             let own = all.entry(folder.clone()).or_default();
-            let is_synced = synced.contains(&(folder.clone(), name.clone()));
-            *(if is_synced { &mut own.synced } else { &mut own.unsynced }) += 1;
+            let part = synced.get(&(folder.clone(), name.clone()));
+            *(if part == Some(&Synced::All) { &mut own.synced } else { &mut own.unsynced }) += 1;
+            own.unnamed += usize::from(part == Some(&Synced::Content));
         }
     }
     Some(all).filter(|all| !all.is_empty())

@@ -2,19 +2,25 @@
 
 use super::list::{Kind, Listed};
 use super::rivals::{DISTINCT, is_new_row};
-use super::scene::{Actor, Order, Scene, is_right};
+use super::scene::{APART, Actor, Order, Scene, is_right};
 use super::{Lab, Skip};
 use crate::observe::operations::Operation;
 use crate::requests::vary::{self, Place};
 use crate::study::Repeat;
 use crate::{fields, requests};
-use invariants::outcomes::{Circumstance, Comparison, Disturbance, Entry, Outcome, Reference, Trial};
+use invariants::outcomes::{Answer, Circumstance, Comparison, Disturbance, Entry, Outcome, Reference, Trial};
 use sim::time::sleep;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// Between a write and its repeat. A name or key with a time in whole seconds would else look like a check for repeats.
-const APART: Duration = Duration::from_millis(1100);
+/// Whether the `second` answer is a success like the `first`. A form refuses by another page, or by a redirect to one.
+fn is_served_alike(first: &Answer, second: &Answer) -> bool {
+    let [before, now] = [first, second].map(|answer| answer.status.map(|status| status / 100));
+    before == now
+        && now < Some(4)
+        && first.shape == second.shape
+        && (first.status != second.status || first.wording == second.wording)
+}
 
 impl Lab {
     /// Sends another request for the same things. Their calls mustn't share an idempotency key, or the receiver drops the second.
@@ -110,17 +116,25 @@ impl Lab {
         let recorded = self.exchange(exchange);
         let mut scene =
             Scene::new(self, recorded.before.clone(), vec![Actor::recorded(self, exchange)]).without_reads();
-        let once = scene.serial(&Order::of(&[0])).await.ok()?.entries;
+        let Outcome { answers, entries: once } = scene.serial(&Order::of(&[0])).await.ok()?;
+        // A name or key with a time in whole seconds would else look like a check for repeats.
         sleep(APART).await;
-        let is_served = scene.send(0).await?.status < 400;
+        let second = requests::answer(Some(&scene.send(0).await?));
         scene.settle().await;
+        scene.drain().await.ok()?;
         let twice = scene.changes().await.ok()?;
         let is_doubled = |Entry { part, .. }: &Entry| {
             let count = |all: &[Entry]| all.iter().filter(|own| own.part == *part && is_new_row(own)).count();
             (part.name().to_owned(), count(&twice) > count(&once))
         };
+        let sent = Vec::from_iter(vary::values(&recorded.request).into_iter().map(|(_, value)| value));
+        let has_sent_value = |entry: &&Entry| {
+            entry.fields.iter().any(|(_, value)| value.as_ref().is_some_and(|value| sent.contains(value)))
+        };
+        let of_user = once.iter().filter(|entry| is_new_row(entry)).filter(has_sent_value);
         Some(Repeat {
-            is_served,
+            is_served: is_served_alike(answers[0].as_ref()?, &second),
+            with_sent_values: of_user.map(|entry| entry.part.name().to_owned()).collect(),
             doubles: once.iter().filter(|entry| is_new_row(entry)).map(is_doubled).collect(),
         })
     }
@@ -149,5 +163,30 @@ impl Lab {
             .as_ref()
             .map(|answer| format!("the same request is sent again, and gets {}", answer.words()));
         Ok(Comparison { story: Vec::from_iter(told), ..compared(&scene) })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use decode::HttpResponse;
+
+    #[test]
+    fn a_repeat_that_gets_another_page_or_redirect_counts_as_refused() {
+        let answer = |(status, text): (u16, &str)| {
+            let headers = vec![("location".to_owned(), text.to_owned())];
+            requests::answer(Some(&HttpResponse { status, headers, body: text.into() }))
+        };
+        for (first, second, expected) in [
+            ((201, r#"{"name":"a"}"#), (200, r#"{"name":"a"}"#), true),
+            ((302, "/tags/1"), (302, "/tags/1"), true),
+            ((302, "/tags/1"), (302, "/tags/new"), false),
+            ((302, "/tags"), (200, "<p>It exists</p>"), false),
+            ((200, r#"{"message":"saved"}"#), (200, r#"{"message":"it exists"}"#), false),
+            ((200, "<p>Saved</p>"), (200, "<p>It exists</p>"), false),
+            ((201, ""), (409, ""), false),
+        ] {
+            assert_eq!(is_served_alike(&answer(first), &answer(second)), expected, "{first:?} {second:?}");
+        }
     }
 }

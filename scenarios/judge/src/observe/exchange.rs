@@ -56,8 +56,8 @@ pub(crate) struct Label {
     pub(crate) took_ns: u64,
     /// The [work](super::work_done) that it has taken.
     pub(crate) cost: u64,
-    /// The table and name of each file that it has synced before its answer, if the run records that.
-    pub(crate) synced: Option<BTreeSet<(String, String)>>,
+    /// What it has synced before its answer, if the run records that.
+    pub(crate) synced: Option<crate::stores::files::SyncedFiles>,
     pub(crate) mails: Vec<Mail>,
     /// How far the clocks were set ahead just before it, and in all.
     pub(crate) skipped: Duration,

@@ -4,6 +4,7 @@ use super::{Row, Saved, Snapshot, Table};
 use invariants::outcomes::FILES;
 use linux::files::{self, Action, Entry};
 use sim::control;
+use sim::fs::volume::Synced;
 use sim::history::{Digest, NodeIndex};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -24,6 +25,8 @@ const HELD_MAX: Duration = Duration::from_secs(60);
 
 /// A node and a path; or, in a volume that nodes share, only its name there.
 pub(crate) type Id = (Option<NodeIndex>, String);
+/// By its table and name, what is synced of each file.
+pub(crate) type SyncedFiles = BTreeMap<(String, String), Synced>;
 /// What each file was at one moment.
 pub(super) type Contents = BTreeMap<Id, Option<Rc<Entry>>>;
 
@@ -247,13 +250,17 @@ impl Files {
             .then(|| file.table.clone())
     }
 
-    /// The table and name of each file that was changed after `since_ns`, and is synced by now.
-    pub(crate) fn synced(&self, since_ns: u64) -> BTreeSet<(String, String)> {
-        let is_synced = |file: &&File| {
-            file.touched >= Duration::from_nanos(since_ns)
-                && control::on(file.node, || sim::fs::volume::has_synced(&file.path, since_ns))
+    /// Of the files that were changed after `since_ns`, what is synced by now.
+    pub(crate) fn synced(&self, since_ns: u64) -> SyncedFiles {
+        let synced = |file: &File| {
+            let part = control::on(file.node, || sim::fs::volume::synced(&file.path, since_ns));
+            (part != Synced::Nothing).then(|| ((file.table.clone(), file.name.clone()), part))
         };
-        self.all.values().filter(is_synced).map(|file| (file.table.clone(), file.name.clone())).collect()
+        self.all
+            .values()
+            .filter(|file| file.touched >= Duration::from_nanos(since_ns))
+            .filter_map(synced)
+            .collect()
     }
 
     /// Stops to follow the files of a database.

@@ -197,7 +197,9 @@ impl Touch {
         let is_touched =
             |one: &Question| is_fit(one) && (is_due(one) || !self.roles.is_empty() && !one.is_rare);
         all.retain(|one| self.selects(one, is_touched(one)));
-        all.sort_by_cached_key(|question| (!is_direct(question), operations.old_id(question).is_none()));
+        all.sort_by_cached_key(|one| {
+            (!is_direct(one), operations.old_id(one).is_none(), !operations.is_at_new_step(one))
+        });
         let has_direct = all.first().is_some_and(is_direct);
         let mut turns = BTreeMap::<&str, usize>::new();
         let mut repeats = BTreeMap::<&str, usize>::new();
@@ -205,7 +207,11 @@ impl Touch {
             if question.kind.spec().mode == Mode::Condition {
                 return (0, question);
             }
-            let weight = weight(question.kind, has_direct);
+            let weight = if operations.is_among_other_steps(&question) {
+                1
+            } else {
+                weight(question.kind, has_direct)
+            };
             let turn = turns.entry(question.kind.accept_word()).and_modify(|turn| *turn += 1).or_default();
             let repeat = repeats.entry(question.kind.word()).and_modify(|count| *count += 1).or_default();
             let is_far = has_direct && !is_direct(&question) || operations.old_id(&question).is_none();
@@ -398,6 +404,25 @@ mod tests {
             let touch = Touch { only: Selector::one(only), ..of_code() };
             assert_eq!(ids(&touch.experiments(all.map(experiment).into(), &operations([true; 2]))), expected);
         }
+    }
+
+    #[test]
+    fn the_faults_of_an_operation_with_other_steps_come_early_and_that_at_a_new_step_first() {
+        let crash = |step: &str| format!("PUT /a:crash-after:web>disk:{step} files:/data");
+        let [kept, added, poison] = [crash("REMOVE"), crash("WRITE"), "PUT /a:poison".to_owned()];
+        let [old, new] = ["renames", "writes"].map(|steps| {
+            let mut study = Study::default();
+            study
+                .footprints
+                .insert("PUT /a".into(), judge::Footprint { steps: steps.into(), ..Default::default() });
+            study.experiments.push(judge::Experiment { id: kept.clone(), ..Default::default() });
+            study
+        });
+        let fault = |id: &str| Question { roles: vec!["web".into()], ..experiment(id) };
+        let all = vec![fault(&kept), fault(&added), experiment(&poison)];
+        let chosen = |new: &Study| of_code().experiments(all.clone(), &Operations::of(&old, new));
+        assert_eq!(ids(&chosen(&new)), [&added, &kept, &poison]);
+        assert_eq!(ids(&chosen(&old)), [&kept, &poison, &added]);
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use crate::answer::{Answer, Broken, Outcome, seconds};
 use crate::question::Question;
 use catalogue::{Candidate as _, Id, Kind, WORSE};
-use invariants::outcomes::{Reason, accepting};
+use invariants::outcomes::{FILES, Reason, accepting};
 use invariants::release::Release;
 use judge::change::{AcceptLines, Accepted, with_fingerprint};
 use judge::{Footprint, Study};
@@ -20,6 +20,8 @@ pub(super) struct Operations {
     names: BTreeMap<String, String>,
     /// By table, the columns of the old version.
     columns: BTreeMap<String, BTreeSet<String>>,
+    /// The IDs of the old version's experiments.
+    experiments: BTreeSet<String>,
 }
 
 /// What an operation has lost even without faults.
@@ -31,16 +33,21 @@ struct Loss {
     since: Option<Release>,
 }
 
-/// The first folder in which the `new` version leaves files unsynced in place of synced ones. A further file may be a cache.
+/// The first folder in which the `new` version leaves files unsynced in place of synced ones, or only their contents.
+/// A further file may be a cache.
 fn unsynced_folder([old, new]: [&Footprint; 2]) -> Option<&String> {
-    let total = |footprint: &Footprint, folder: &String| {
+    let total = |footprint: &Footprint, folder: &String, counts_contents: bool| {
         let all = footprint.files.iter().filter_map(|folders| folders.get(folder));
-        all.fold((0, 0), |(synced, unsynced), one| (synced + one.synced, unsynced + one.unsynced))
+        all.fold((0, 0), |(synced, unsynced), one| {
+            let contents = if counts_contents { one.unnamed } else { 0 };
+            (synced + one.synced + contents, unsynced + one.unsynced - contents)
+        })
     };
-    old.files.iter().flat_map(BTreeMap::keys).find(|folder| {
-        let [before, now] = [old, new].map(|footprint| total(footprint, folder));
+    let has_lost = |folder: &String, counts_contents| {
+        let [before, now] = [old, new].map(|footprint| total(footprint, folder, counts_contents));
         now.0 < before.0 && now.1 > before.1
-    })
+    };
+    old.files.iter().flat_map(BTreeMap::keys).find(|folder| has_lost(folder, false) || has_lost(folder, true))
 }
 
 /// Whether one of its requests changes files, and syncs none of them.
@@ -48,10 +55,16 @@ fn may_sync_nothing(footprint: &Footprint) -> bool {
     footprint.files.iter().any(|folders| folders.values().all(|one| one.synced == 0))
 }
 
-/// The first table that gets a second row from a repeat only in the `new` version.
+/// Whether the row that a write adds to `table` has a value of its request. Any other may be a session or a log.
+fn is_of_user(table: &str, write: &Footprint) -> bool {
+    write.repeat.as_ref().is_some_and(|repeat| repeat.with_sent_values.contains(table))
+}
+
+/// A table that gets a second row from a repeat only in the `new` version. Those of users come first.
 fn doubled_table([old, new]: [&Footprint; 2]) -> Option<&String> {
-    let (old, new) = (&old.repeat.as_ref()?.doubles, &new.repeat.as_ref()?.doubles);
-    new.iter().find(|(table, doubles)| **doubles && old.get(*table) == Some(&false)).map(|(table, _)| table)
+    let (before, now) = (&old.repeat.as_ref()?.doubles, &new.repeat.as_ref()?.doubles);
+    let all = now.iter().filter(|(table, doubles)| **doubles && before.get(*table) == Some(&false));
+    all.map(|(table, _)| table).min_by_key(|table| !is_of_user(table, new))
 }
 
 /// By its name, or by the method and route of one of its requests.
@@ -62,6 +75,7 @@ fn find<'a>(all: &'a BTreeMap<String, Footprint>, name: &str) -> Option<&'a Foot
 impl Operations {
     pub(super) fn of(old: &Study, new: &Study) -> Self {
         let columns = old.columns.clone();
+        let experiments = old.experiments.iter().map(|one| one.id.clone()).collect();
         let [old, new] = [old, new].map(|study| study.footprints.clone());
         let old_name = |(name, own): (&String, &Footprint)| {
             // A route that is only renamed takes the same steps.
@@ -69,7 +83,7 @@ impl Operations {
                 || old.iter().find(|(gone, other)| !new.contains_key(*gone) && other.steps == own.steps);
             Some((name.clone(), old.get_key_value(name).or_else(renamed)?.0.clone()))
         };
-        Self { names: new.iter().filter_map(old_name).collect(), old, new, columns }
+        Self { names: new.iter().filter_map(old_name).collect(), old, new, columns, experiments }
     }
 
     /// The name that the old version has for an operation of either.
@@ -83,6 +97,18 @@ impl Operations {
 
     pub(super) fn has_other_steps(&self, name: &str) -> bool {
         self.both(name).is_none_or(|[old, new]| old.steps != new.steps)
+    }
+
+    /// Whether `question` is a fault in an operation that takes other steps than in the old version.
+    pub(super) fn is_among_other_steps(&self, question: &Question) -> bool {
+        let is_altered = |name| self.both(name).is_some_and(|[old, new]| old.steps != new.steps);
+        !question.roles.is_empty() && question.parts().operation.is_some_and(is_altered)
+    }
+
+    /// Whether the old version lacks the very step of that fault.
+    pub(super) fn is_at_new_step(&self, question: &Question) -> bool {
+        self.is_among_other_steps(question)
+            && self.old_id(question).is_some_and(|id| !self.experiments.contains(&id))
     }
 
     /// Whether both versions sync the commits of the operation `name` to SQLite, or neither does.
@@ -167,8 +193,11 @@ impl Operations {
         all.extend(doubled_table(both).map(|table| Loss {
             kind: Kind::Twice,
             headline: format!("{name} now adds to {table} again if it is sent twice"),
-            // What was refused may be allowed now, and the same steps leave room for chance.
-            fails: old.repeat.as_ref().is_some_and(|one| one.is_served) && old.steps != new.steps,
+            // What was refused may be allowed now. The same steps leave room for chance, and files are often named by the time.
+            fails: old.repeat.as_ref().is_some_and(|one| one.is_served)
+                && is_of_user(table, new)
+                && old.steps != new.steps
+                && !table.starts_with(FILES),
             since: Some(Release::V0_11),
         }));
         let warning = |kind, headline| Loss { kind, headline, fails: false, since: None };

@@ -265,8 +265,9 @@ fn a_lost_sync_fails_and_a_much_slower_answer_or_a_lost_cache_warns() {
 
 /// An operation with one request, which has so many synced and unsynced files in two folders.
 fn with_files(data: [usize; 2], cache: [usize; 2]) -> Footprint {
-    let folder =
-        |(name, [synced, unsynced]): (&str, [usize; 2])| (name.to_owned(), judge::Syncs { synced, unsynced });
+    let folder = |(name, [synced, unsynced]): (&str, [usize; 2])| {
+        (name.to_owned(), judge::Syncs { synced, unsynced, unnamed: 0 })
+    };
     let files = vec![[("files:/data", data), ("files:/cache", cache)].map(folder).into()];
     Footprint { files, callees: ["disk".to_owned()].into(), ..Footprint::default() }
 }
@@ -275,8 +276,16 @@ fn with_files(data: [usize; 2], cache: [usize; 2]) -> Footprint {
 fn files_that_were_synced_must_stay_so_unless_they_may_be_a_cache() {
     let (synced, unsynced) = ([1, 0], [0, 1]);
     let callees = BTreeSet::from(["disk", "redis"].map(str::to_owned));
+    let unnamed = || {
+        let mut footprint = with_files(unsynced, unsynced);
+        footprint.files[0].values_mut().for_each(|one| one.unnamed = 1);
+        footprint
+    };
     for (old, new, expected) in [
         (with_files(synced, synced), with_files(unsynced, unsynced), "fails"),
+        (unnamed(), with_files(unsynced, unsynced), "warns"),
+        (unnamed(), unnamed(), "passes"),
+        (unnamed(), with_files(synced, synced), "passes"),
         (with_files(synced, unsynced), with_files(unsynced, unsynced), "fails"),
         (with_files(synced, synced), with_files(synced, unsynced), "warns"),
         (with_files(synced, synced), Footprint { callees, ..with_files(unsynced, unsynced) }, "warns"),
@@ -296,7 +305,11 @@ fn files_that_were_synced_must_stay_so_unless_they_may_be_a_cache() {
 fn a_write_that_could_be_repeated_safely_must_stay_so() {
     let write = |steps: &str, is_served, table: &str, doubles| Footprint {
         steps: steps.to_owned(),
-        repeat: Some(judge::Repeat { is_served, doubles: [(table.to_owned(), doubles)].into() }),
+        repeat: Some(judge::Repeat {
+            is_served,
+            with_sent_values: ["db.likes", "files:/backups"].map(str::to_owned).into(),
+            doubles: [(table.to_owned(), doubles)].into(),
+        }),
         ..Footprint::default()
     };
     let doubling = || write("insert", true, "db.likes", true);
@@ -309,6 +322,12 @@ fn a_write_that_could_be_repeated_safely_must_stay_so() {
         ),
         (write("check", false, "db.likes", false), doubling(), "warns"),
         (write("insert", true, "db.likes", false), doubling(), "warns"),
+        (write("check", true, "db.tokens", false), write("insert", true, "db.tokens", true), "warns"),
+        (
+            write("check", true, "files:/backups", false),
+            write("insert", true, "files:/backups", true),
+            "warns",
+        ),
         (write("check", true, "db.likes", true), doubling(), "passes"),
         (write("check", true, "db.other", false), doubling(), "passes"),
         (Footprint::default(), doubling(), "passes"),

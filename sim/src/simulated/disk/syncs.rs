@@ -4,6 +4,7 @@ use super::content::Snapshot;
 use super::effects::{SyncEnd, failure};
 use super::tree::Inode;
 use super::{Disk, Handle, Timed, from_cache};
+use crate::fs::volume::Synced;
 
 /// The target of a sync.
 pub(super) enum Target {
@@ -57,13 +58,20 @@ impl Disk {
         }
     }
 
-    /// Whether a sync has ended after `since_ns`, and no power loss can change the name or the content of `path` now.
-    pub(crate) fn has_synced(&mut self, path: &str, since_ns: u64, now_ns: u64) -> bool {
+    /// What no power loss can change of `path` now. Nothing counts unless a sync has ended after `since_ns`.
+    pub(crate) fn synced(&mut self, path: &str, since_ns: u64, now_ns: u64) -> Synced {
         self.end_syncs(now_ns);
         let content = self.tree.file(path).ok().and_then(|file| self.tree.content(file));
-        content.is_none_or(|content| !content.is_unsynced())
-            && self.tree.is_name_durable(path)
-            && self.synced_ns > Some(since_ns)
+        let is_whole = content.map(|content| !content.is_unsynced());
+        if self.synced_ns <= Some(since_ns) || is_whole == Some(false) {
+            Synced::Nothing
+        } else if self.tree.is_name_durable(path) {
+            Synced::All
+        } else if is_whole.is_some() {
+            Synced::Content
+        } else {
+            Synced::Nothing
+        }
     }
 
     /// Starts a sync; returns its end.

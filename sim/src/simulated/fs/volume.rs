@@ -172,10 +172,21 @@ pub fn is_cached(file: &File) -> bool {
     with(|disk, _| disk.is_cached(file.handle))
 }
 
-/// Whether no power loss can change the name or the content of `path`, nor bring it back, and the disk has been synced after
-/// `since_ns`. Without such a sync, it is durable only by chance.
-pub fn has_synced(path: &str, since_ns: u64) -> bool {
-    with(|disk, now_ns| disk.has_synced(path, since_ns, now_ns))
+/// The part of a changed file that no power loss can undo.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Synced {
+    /// It may be lost, or damaged.
+    Nothing,
+    /// It is whole, but may lose its name.
+    Content,
+    /// Its name too, or its removal.
+    All,
+}
+
+/// What is safe of `path`. Without a sync of the disk after `since_ns`, it is durable only by chance, and nothing counts.
+pub fn synced(path: &str, since_ns: u64) -> Synced {
+    with(|disk, now_ns| disk.synced(path, since_ns, now_ns))
 }
 
 /// The attributes of `inode`.

@@ -68,7 +68,7 @@ impl Scene<'_> {
     }
 
     /// Waits for a job that is still in its queue. The recording doesn't show how long a worker rests before it takes the next.
-    pub(super) async fn drain(&self) -> Result<(), Skip> {
+    pub(in crate::explore) async fn drain(&self) -> Result<(), Skip> {
         let recorded = (0..self.actors.len()).map(|actor| self.recorded(actor));
         let steps = recorded.flat_map(|exchange| exchange.path.iter().map(move |step| (exchange, step)));
         let takes = Vec::from_iter(steps.filter(|(_, step)| step.kind == Kind::Take && !step.is_sql));
