@@ -77,9 +77,9 @@ impl Project {
             let edit = |limit| format!("sed -i -E '/^ +if |^\tif /s/> [0-9]+/> {limit}/' {file}; {build}");
             format!("(cd ../old/app; {}); (cd app; {}); {RECORD}", edit(old), edit(new))
         };
-        let place = format!("both ways:\n  app/{file}:{line} in price: `if ");
+        let place = format!("both ways:\n  app/{file}:{line} in price: ");
         self.run(&with_limits([21, 30]), 0, &[&place, "no request takes its branch"]);
-        self.run(&with_limits([2, 1]), 0, &[&place, "every request takes its branch"]);
+        self.run(&with_limits([2, 1]), 0, &[&place, "every request that gets there takes its branch"]);
     }
 }
 
@@ -159,7 +159,7 @@ fn a_removed_check_gets_no_plain_yes_until_a_request_meets_it() {
     let words = [
         "Can it roll out? yes, but a changed condition isn't tested both ways",
         "1 of 1 changed line; 1 changed condition not tested both ways",
-        "app/bank.py:36 in Handler.do_POST: `if int(wallet) > 99:`: no request takes its branch",
+        "app/bank.py:36 in Handler.do_POST: no request takes its branch",
     ];
     let check = r"sed -i '35a\        if int(wallet) > 99:\n            return self.answer(404, {})' ../old/app/bank.py";
     project.run(&format!("{check}; {SURVIVE} --json ../json"), 0, &words);
@@ -176,7 +176,27 @@ fn a_check_in_one_line_is_tested_if_a_request_skips_what_follows_it() {
         let project = Project::new("shop.py", "python3 -S shop.py", "true");
         let check = format!(r#"sed -i '7i\    if path == "{path}": return ""' ../old/app/shop.py"#);
         let text = project.run(&format!("{check}; {RECORD}"), 0, &[]);
-        assert_eq!(text.contains("app/shop.py:7 in price: `if path =="), is_listed, "{text}");
+        assert_eq!(text.contains("app/shop.py:7 in price: hogwash can't see"), is_listed, "{text}");
+    }
+}
+
+#[test]
+fn a_removed_check_is_named_if_the_old_version_fails_the_requests_that_would_get_there() {
+    needs_programs!();
+    let project = Project::new("shop.py", "python3 -S shop.py", "true");
+    let refuse = r#"sed -i 's|only(200)|only(200 if route or self.path == "/about" else 404)|' app/shop.py ../old/app/shop.py"#;
+    let rename = "sed -i 's|/price|/cost|; s|/total|/sum|' app/shop.py requests.hurl";
+    let script = format!("{refuse}; {rename}; sed -i 7,8d app/shop.py; {RECORD}");
+    project.run(&script, 0, &["app/shop.py:7: hogwash can't see"]);
+}
+
+#[test]
+fn a_callback_in_a_removed_condition_does_not_hide_it() {
+    needs_programs!();
+    if has("node") {
+        let edit = "sed -i '7s/path.length > 20/[].some((other) => other === path)/' ../old/app/shop.js";
+        let words = ["app/shop.js:7 in price: no request takes its branch"];
+        Project::new("shop.js", "node shop.js", "true").run(&format!("{edit}; {RECORD}"), 0, &words);
     }
 }
 

@@ -11,6 +11,7 @@ mod diff;
 mod edits;
 mod sides;
 mod tally;
+mod tokens;
 mod words;
 
 pub use programs::stacks::coverage::Extent;
@@ -114,10 +115,8 @@ pub struct OneSided {
     pub file: String,
     /// Empty if it has no name.
     pub function: String,
-    /// Its first line in the old version.
+    /// Its first line in the old version. The code isn't quoted, since it may have a password.
     pub old_line: usize,
-    /// The code in that line.
-    pub text: String,
     /// For which requests the old version has taken its branch.
     pub branch: Branch,
 }

@@ -62,10 +62,7 @@ impl Qualification {
             Self::NotMeasured => {
                 ("but it isn't measured whether the changed files were used".to_owned(), None)
             }
-            Self::OneSided => (
-                "but a changed condition isn't tested both ways".to_owned(),
-                Some("Add a request that takes the other way"),
-            ),
+            Self::OneSided => ("but a changed condition isn't tested both ways".to_owned(), None),
             Self::Accepted => ("with what your rules file accepts".to_owned(), None),
             Self::MergeBase { branch } => {
                 let advice = format!(

@@ -35,12 +35,12 @@ impl Reach {
     pub fn qualification(&self) -> Option<Qualification> {
         let is_open = self.not_measured.iter().any(|one| one.why != Obstacle::Exempt);
         match self.lines {
-            _ if !self.one_sided.is_empty() => Some(Qualification::OneSided),
             _ if self.reached > 0 => None,
             0 if self.library_functions == Some(0) && !is_open => Some(Qualification::NotReached),
             0 => (is_open && self.operations.is_empty()).then_some(Qualification::NotMeasured),
             _ => Some(Qualification::NotReached),
         }
+        .or((!self.one_sided.is_empty()).then_some(Qualification::OneSided))
     }
 
     /// Why it is less than the share that the team requires. Code that couldn't be measured doesn't pass.

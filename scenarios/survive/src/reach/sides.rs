@@ -3,6 +3,7 @@
 use super::conditions::Condition;
 use super::{Branch, OneSided};
 use judge::Report;
+use judge::report::Outcome;
 use programs::stacks::coverage::Coverage;
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
@@ -26,13 +27,23 @@ impl Sides<'_> {
         Some(hits.flatten().filter_map(|(at_ns, _)| super::tally::request_at(self.report, *at_ns)).collect())
     }
 
-    /// `None` if they have, or if no request gets there: its function then counts as unreached in the new version.
+    /// The function of `condition`, and the requests that get to it, unless none does.
+    fn place(&self, source: usize, condition: &Condition) -> Option<(usize, BTreeSet<usize>)> {
+        // A later function may be a callback within the condition.
+        let mut functions = self.coverage.outlines.get(&source)?.iter();
+        let (first, _) = functions.find(|(_, own)| own.statements.contains_key(condition.head.start()))?;
+        Some((*first, self.requests([source, *first], &condition.head).filter(|all| !all.is_empty())?))
+    }
+
+    /// `None` if they have, or if no request gets there.
     pub(super) fn judge(&self, source: usize, file: &str, condition: &Condition) -> Option<OneSided> {
-        let Condition { head, branch, next, has_else, .. } = condition;
-        let mut functions = self.coverage.outlines.get(&source)?.iter().rev();
-        let (first, function) = functions.find(|(_, own)| own.statements.contains_key(head.start()))?;
-        let requests = |lines: &RangeInclusive<usize>| self.requests([source, *first], lines);
-        let asked = requests(head).filter(|all| !all.is_empty())?;
+        let Some((function, asked)) = self.place(source, condition) else {
+            // A request that only the new version serves may keep the later ones from getting there.
+            let has_failure = self.report.requests.iter().any(|one| one.outcome == Outcome::Fails);
+            return has_failure.then(|| unseen(file, condition));
+        };
+        let Condition { branch, next, has_else, .. } = condition;
+        let requests = |lines: &RangeInclusive<usize>| self.requests([source, function], lines);
         let branch = match [branch, next].map(|lines| lines.as_ref().and_then(requests)) {
             [Some(taken), _] if taken.is_empty() => Branch::Never,
             [Some(_), Some(others)] if *has_else && !others.is_empty() => return None,
@@ -42,7 +53,11 @@ impl Sides<'_> {
             [None, Some(past)] if !past.is_empty() && !asked.is_subset(&past) => return None,
             [None, _] => Branch::Unknown,
         };
-        Some(OneSided { function: sim::text::harmless(&function.name), branch, ..unseen(file, condition) })
+        Some(OneSided {
+            function: sim::text::harmless(&self.coverage.outlines[&source][&function].name),
+            branch,
+            ..unseen(file, condition)
+        })
     }
 }
 
@@ -52,7 +67,6 @@ pub(super) fn unseen(file: &str, condition: &Condition) -> OneSided {
         file: file.to_owned(),
         function: String::new(),
         old_line: *condition.head.start(),
-        text: crate::logs::short(&condition.text),
         branch: Branch::Unknown,
     }
 }

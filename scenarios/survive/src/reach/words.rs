@@ -46,14 +46,14 @@ impl fmt::Display for Unreached {
 
 impl fmt::Display for OneSided {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { file, function, old_line, text, branch } = self;
+        let Self { file, function, old_line, branch } = self;
         let within = if function.is_empty() { String::new() } else { format!(" in {function}") };
         let seen = match branch {
             Branch::Never => "no request takes its branch",
-            Branch::Always => "every request takes its branch",
+            Branch::Always => "every request that gets there takes its branch at least once",
             Branch::Unknown => "hogwash can't see that requests go both ways",
         };
-        write!(formatter, "{file}:{old_line}{within}: `{text}`: {seen}")
+        write!(formatter, "{file}:{old_line}{within}: {seen}")
     }
 }
 

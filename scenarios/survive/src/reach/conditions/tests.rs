@@ -81,6 +81,14 @@ fn a_branch_and_what_follows_it_are_found_in_each_layout() {
             true,
         ),
         (Runtime::Node, "if (a) return;\nb();", 1..=1, None, Some(2..=2), false),
+        (
+            Runtime::Ruby,
+            "a = if b\n      c\n    else\n      d\n    end",
+            1..=1,
+            Some(2..=2),
+            Some(3..=5),
+            true,
+        ),
         (Runtime::Ruby, "  return unless a\nend\ndef b", 1..=1, None, None, false),
     ] {
         let [(_, one)] = &lost(&[(runtime, [text, ""])])[..] else { panic!("not one condition in {text}") };
@@ -97,4 +105,54 @@ fn braces_around_a_branch_change_no_condition_and_unless_is_not_if() {
     assert_eq!(first_lines(Runtime::Node, "if (f(a)) return;", "if(f(a)) {\n  return;\n}"), [0; 0]);
     assert_eq!(first_lines(Runtime::Ruby, "return if a", "if a\n  return\nend"), [0; 0]);
     assert_eq!(first_lines(Runtime::Ruby, "return if a", "return unless a"), [1]);
+}
+
+#[test]
+fn a_rename_is_known_by_the_line_that_gives_the_variable_its_value() {
+    for (runtime, text, renames) in [
+        (Runtime::Php, "$n = f();\nif (is_file(\"/data/$n.json\")) {\n}\n$key = 1;", &[("$n", "$key")][..]),
+        (Runtime::Python, "def f(n):\n  if f'{n}' in key:\n    g()", &[("(n", "(key"), ("{n", "{key")]),
+        (Runtime::Python, "b = f()\na = g()\nif a > b:\n  h()", &[("b", "c"), ("a", "b")]),
+        (Runtime::Python, "def f(\n  a: str,\n):\n  if a:\n    g()", &[(" a", " name")]),
+        (Runtime::Go, "ok := 1\nif no := f(); no {\n\tg()\n}", &[("no", "ok")]),
+    ] {
+        let new = renames.iter().fold(text.to_owned(), |text, (old, new)| text.replace(old, new));
+        assert_eq!(first_lines(runtime, text, &new), [0; 0], "{new}");
+    }
+}
+
+#[test]
+fn another_number_operator_or_variable_is_no_rename_even_in_two_places() {
+    let text = "owner, admin = f()\nif size > 100 and owner:\n  g(owner and size[:100])";
+    for (old, new) in [("100", "1000"), (" and", " or")] {
+        assert_eq!(first_lines(Runtime::Python, text, &text.replace(old, new)), [2], "{new}");
+    }
+    let other = text.replace("owner:", "admin:").replace("(owner", "(admin");
+    assert_eq!(first_lines(Runtime::Python, text, &other), [2]);
+}
+
+#[test]
+fn what_formatters_do_changes_no_condition() {
+    for (runtime, old, new) in [
+        (Runtime::Python, "if a in [1, 2]:\n  b()", "if a in [\n  1,\n  2,\n]:\n  b()"),
+        (Runtime::Python, "if a[1:]: return b", "if a[1:]:\n  return b"),
+        (Runtime::Node, "if (a.some(b => b)) c();", "if (a.some((b) => b)) c();"),
+        (Runtime::Ruby, "if a then return 1 end", "if a then return 2 end"),
+        (Runtime::Ruby, "say 'stop if a'", ""),
+        (Runtime::Go, "if n := f(); n > 5 {\n}", "n := f()\nif n > 5 {\n}"),
+    ] {
+        assert_eq!(first_lines(runtime, old, new), [0; 0], "{old}");
+    }
+}
+
+#[test]
+fn the_end_of_a_condition_counts_too() {
+    for (runtime, text) in [
+        (Runtime::Node, "if (a == `http://${b}` || last) {\n}"),
+        (Runtime::Node, "if (/^http:\\/\\//.test(a) || last) {\n}"),
+        (Runtime::Ruby, "if a\n    .last\n  b\nend"),
+        (Runtime::Python, "if a in {1: 2} or (b := last):\n  c()"),
+    ] {
+        assert_eq!(first_lines(runtime, text, &text.replace("last", "other")), [1], "{text}");
+    }
 }
