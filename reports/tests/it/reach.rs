@@ -287,6 +287,17 @@ fn further_conditions_and_empty_functions_of_php_count() {
 }
 
 #[test]
+fn php_is_measured_between_html() {
+    needs_programs!();
+    if has("php") {
+        let project = Project::new("page.php", "php -n -S 0.0.0.0:8000 page.php", "true");
+        let words = ["? 3 of 4 changed lines\n", "app/page.php:7 in row\n"];
+        let text = project.run(RECORD, 0, &words);
+        assert!(!text.contains("FAILS"), "{text}");
+    }
+}
+
+#[test]
 #[ignore = "slow: it rehearses changes"]
 fn a_jar_is_measured_unless_it_is_of_another_version() {
     needs_programs!();

@@ -14,7 +14,7 @@ const MARK: &str = "/.hogwash-probes/ran-";
 const CONTROL: &str = "if else elseif for foreach while do switch try catch finally";
 /// What no mark may come before.
 const UNMARKED: &str = "else elseif catch finally case default endif endfor endforeach endwhile endswitch \
-    namespace use declare const function class interface trait enum abstract final readonly";
+    namespace use declare const function class interface trait enum abstract final readonly <?=";
 
 impl Thread {
     pub(super) fn watch_php(&self, Call { number, args }: Call) {
@@ -56,7 +56,7 @@ impl Thread {
     }
 }
 
-/// The text of `source` with its marks, in the same lines. `None` for a template.
+/// The text of `source` with its marks, in the same lines. `None` if it can't be parsed.
 fn marked(index: usize, source: &Source) -> Option<(String, Outline)> {
     let text = std::str::from_utf8(&source.content).ok()?;
     let mut parser = Parser { tokens: tokens(text)?, ..Parser::default() };
@@ -87,17 +87,30 @@ fn is_in_word(letter: char) -> bool {
     letter.is_ascii_alphanumeric() || !letter.is_ascii() || "_$\\".contains(letter)
 }
 
-/// The words, strings and signs of a file that has only code.
+/// The length of the HTML with which `text` begins, and of the `<?php` that ends it. `<?=` is a token.
+fn html_length(text: &str) -> usize {
+    let code = text.match_indices("<?").find_map(|(at, _)| {
+        let rest = &text[at + "<?".len()..];
+        if rest.starts_with("php") { Some(at + "<?php".len()) } else { rest.starts_with('=').then_some(at) }
+    });
+    code.unwrap_or(text.len())
+}
+
+/// The words, strings and signs of a file's code.
 fn tokens(text: &str) -> Option<Vec<Token<'_>>> {
-    let mut offset = text.find("<?php")? + "<?php".len();
+    let mut offset = html_length(text);
     let mut line = 1 + text[..offset].matches('\n').count();
     let mut all = Vec::new();
     while let Some(first) = text[offset..].chars().next() {
         let rest = &text[offset..];
         let is_comment = rest.starts_with("//") || first == '#' && !rest.starts_with("#[");
         let length = match first {
-            _ if rest.starts_with("?>") => return (rest.trim_end() == "?>").then_some(all),
-            _ if is_comment => rest.find('\n').unwrap_or(rest.len()),
+            _ if rest.starts_with("?>") => html_length(rest),
+            _ if rest.starts_with("<?=") => "<?=".len(),
+            _ if is_comment => {
+                let line = rest.split('\n').next()?;
+                line.find("?>").unwrap_or(line.len())
+            }
             _ if rest.starts_with("/*") => rest[2..].find("*/")? + 4,
             _ if rest.starts_with("<<<") => heredoc_length(rest)?,
             _ if rest.starts_with("->") || rest.starts_with("::") => 2,
@@ -105,7 +118,12 @@ fn tokens(text: &str) -> Option<Vec<Token<'_>>> {
             _ => rest.find(|letter| !is_in_word(letter)).unwrap_or(rest.len()).max(1),
         };
         if !(is_comment || rest.starts_with("/*") || first.is_ascii_whitespace()) {
-            all.push(Token { text: &rest[..length], offset, line });
+            // The end of the code also ends a statement.
+            all.push(Token {
+                text: if rest.starts_with("?>") { ";" } else { &rest[..length] },
+                offset,
+                line,
+            });
         }
         line += rest[..length].matches('\n').count();
         offset += length;
