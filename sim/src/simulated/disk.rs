@@ -569,6 +569,15 @@ mod tests {
     }
 
     #[test]
+    fn an_empty_file_has_no_synced_content() {
+        let mut disk = Disk::new(&DiskPlan::default(), Stream::named(1, "disk"));
+        write_file(&mut disk, "/note", 3000, 1);
+        disk.sync_directory("/", 1).result.unwrap();
+        write_file(&mut disk, "/marker", 0, 2);
+        assert_eq!(disk.synced("/marker", 0, 1_000_000_000), Synced::Nothing);
+    }
+
+    #[test]
     fn a_renamed_file_counts_as_synced_only_after_the_syncs_of_its_content_and_of_its_name() {
         const SECOND_NS: u64 = 1_000_000_000;
         for file_system in [FileSystem::Posix, FileSystem::Ext4] {

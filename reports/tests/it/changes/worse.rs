@@ -320,3 +320,26 @@ fn a_write_that_no_longer_ignores_its_repeat_is_found() {
         &["Warning: POST /contacts now adds to book.db.contacts again if it is sent twice"],
     );
 }
+
+/// The shop, which keeps one order of each product.
+const SINGLE_ORDERS: &str = r#"rm -r ./*; cp "$CONTACTS"/../pools/*.* .
+    sed -i 's/VALUES ({product})/SELECT {product} EXCEPT SELECT product FROM orders/' app.py
+    printf 'POST http://localhost:8000/products/1/orders\nHTTP 201\n' >requests.hurl"#;
+
+#[test]
+#[ignore = "slow: it rehearses changes"]
+fn a_doubled_row_with_a_sent_value_fails_unless_it_may_be_a_session() {
+    needs_programs!();
+    if ["postgres", "redis"].into_iter().any(crate::survive::is_missing) {
+        return;
+    }
+    for (body, code) in [("{}", 1), (r#"{"password": "correct-horse"}"#, 0)] {
+        let Some(project) = Project::new(&format!("{SINGLE_ORDERS}; sed -i '1a {body}' requests.hurl"))
+        else {
+            return;
+        };
+        let script = "sed -i 's/ EXCEPT SELECT product FROM orders//' app.py
+            hogwash survive --from HEAD --jobs 1 --no-lines --only duplicates";
+        project.run(script, code, &["now adds to db.orders again if it is sent twice"]);
+    }
+}

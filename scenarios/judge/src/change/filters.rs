@@ -19,6 +19,11 @@ pub(super) fn lost([old, new]: [&Script; 2]) -> Vec<Finding> {
     let [old_columns, new_columns] = [old, new].map(columns);
     let columns = BTreeSet::from_iter(old_columns.values().chain(new_columns.values()).flatten().cloned());
     let tested = |step: &Step| tested(step.statement(), &columns);
+    let tables = |step: &Step| {
+        let is_table = |word: &String| old_columns.contains_key(word) || new_columns.contains_key(word);
+        let joined = step.statement().split(' ').map(str::to_lowercase).filter(is_table);
+        BTreeSet::from_iter(step.objects.iter().map(|name| name.to_lowercase()).chain(joined))
+    };
     let now = statements(new);
     let mut findings = Vec::new();
     for (operation, before) in statements(old) {
@@ -29,8 +34,6 @@ pub(super) fn lost([old, new]: [&Script; 2]) -> Vec<Finding> {
             let has_successor = added.iter().any(|next| {
                 (&next.to, &next.words) == (&step.to, &step.words) && tested(next).is_subset(&own)
             });
-            let tables =
-                |step: &Step| BTreeSet::from_iter(step.objects.iter().map(|name| name.to_lowercase()));
             // The check may have moved to another statement.
             let neighbours = added.iter().filter(|next| !tables(next).is_disjoint(&tables(step)));
             let moved = BTreeSet::from_iter(neighbours.flat_map(|next| tested(next)));
@@ -147,6 +150,16 @@ mod tests {
         let old = recording("id=1 owner=7", &[], &[GUARDED]);
         for (row, new) in [("id=1 user=7", "delete from likes where id = ? and user = ?"), ("id=1", BARE)] {
             assert_eq!(lost([&old, &recording(row, &[], &[new])]), [], "{row}");
+        }
+    }
+
+    #[test]
+    fn a_joined_table_may_lose_a_column_with_its_condition() {
+        let join = "select * from likes join users on users . id = likes . id";
+        let old = recording("id=1; set users 1 id=1 hidden=f", &[], &[&format!("{join} where not hidden")]);
+        for (row, count) in [("id=1", 0), ("id=1 hidden=f", 1)] {
+            let new = recording(&format!("id=1; set users 1 {row}"), &[], &[join]);
+            assert_eq!(lost([&old, &new]).len(), count, "{row}");
         }
     }
 

@@ -8,9 +8,10 @@ use crate::observe::operations::Operation;
 use crate::requests::vary::{self, Place};
 use crate::study::Repeat;
 use crate::{fields, requests};
+use decode::HttpRequest;
 use invariants::outcomes::{Answer, Circumstance, Comparison, Disturbance, Entry, Outcome, Reference, Trial};
 use sim::time::sleep;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Whether the `second` answer is a success like the `first`. A form refuses by another page, or by a redirect to one.
@@ -20,6 +21,27 @@ fn is_served_alike(first: &Answer, second: &Answer) -> bool {
         && now < Some(4)
         && first.shape == second.shape
         && (first.status != second.status || first.wording == second.wording)
+}
+
+/// The tables in which several new rows have the same value of `request` in one column. So a generated key doesn't count.
+fn with_sent_values(request: &HttpRequest, entries: &[Entry]) -> BTreeSet<String> {
+    let route = decode::pattern(requests::path(request));
+    // Such values are also the defaults of columns, or the kinds of events.
+    let is_constant = |(place, value): &(Place, String)| {
+        ["", "true", "false"].contains(&&**value)
+            || matches!(place, Place::Segment(_)) && route.split('/').any(|own| own == value)
+    };
+    let sent = vary::values(request).into_iter().filter(|one| !is_constant(one));
+    let sent = BTreeSet::from_iter(sent.map(|(_, value)| value));
+    let (mut seen, mut tables) = (BTreeSet::new(), BTreeSet::new());
+    for Entry { part, fields, .. } in entries.iter().filter(|entry| is_new_row(entry)) {
+        for field in fields.iter().filter(|(_, value)| value.as_ref().is_some_and(|own| sent.contains(own))) {
+            if !seen.insert((part.name(), field)) {
+                tables.insert(part.name().to_owned());
+            }
+        }
+    }
+    tables
 }
 
 impl Lab {
@@ -127,16 +149,22 @@ impl Lab {
             let count = |all: &[Entry]| all.iter().filter(|own| own.part == *part && is_new_row(own)).count();
             (part.name().to_owned(), count(&twice) > count(&once))
         };
-        let sent = Vec::from_iter(vary::values(&recorded.request).into_iter().map(|(_, value)| value));
-        let has_sent_value = |entry: &&Entry| {
-            entry.fields.iter().any(|(_, value)| value.as_ref().is_some_and(|value| sent.contains(value)))
-        };
-        let of_user = once.iter().filter(|entry| is_new_row(entry)).filter(has_sent_value);
+        let mut with_sent_values = with_sent_values(&recorded.request, &twice);
+        with_sent_values.retain(|table| !self.opens_session(exchange, table));
         Some(Repeat {
             is_served: is_served_alike(answers[0].as_ref()?, &second),
-            with_sent_values: of_user.map(|entry| entry.part.name().to_owned()).collect(),
+            with_sent_values,
             doubles: once.iter().filter(|entry| is_new_row(entry)).map(is_doubled).collect(),
         })
+    }
+
+    /// Whether `exchange` has a password, or adds a row to `table` that later requests log in with.
+    fn opens_session(&self, exchange: usize, table: &str) -> bool {
+        let later = self.operations.exchanges[exchange + 1..].iter();
+        let logins = BTreeSet::from_iter(later.flat_map(|one| vary::credentials(&one.request)));
+        let rows = self.exchange(exchange).entries.iter().filter(|entry| entry.part.name() == table);
+        let mut values = rows.flat_map(|entry| &entry.fields).filter_map(|(_, value)| value.as_deref());
+        self.has_password(exchange) || values.any(|value| logins.contains(value))
     }
 
     /// Sends a request again that must act only once.
@@ -170,6 +198,28 @@ impl Lab {
 mod tests {
     use super::*;
     use decode::HttpResponse;
+    use invariants::outcomes::{Change, Part};
+
+    #[test]
+    fn a_doubled_row_has_a_sent_value_unless_that_is_a_default_a_route_or_its_own_key() {
+        for (target, values, expected) in [
+            ("/posts/1/like", ["1", "1"], true),
+            ("/tags?name=red", ["red", "red"], true),
+            ("/posts/1/like", ["1", "2"], false),
+            ("/posts/1/like", ["like", "like"], false),
+            ("/visit/", ["", ""], false),
+            ("/visit?stay=true", ["true", "true"], false),
+        ] {
+            let request = HttpRequest { target: target.to_owned(), ..HttpRequest::default() };
+            let rows = values.map(|value| Entry {
+                part: Part::Table("rows".to_owned()),
+                change: Change::Added,
+                fields: vec![("column".to_owned(), Some(value.to_owned()))],
+                before: Vec::new(),
+            });
+            assert_eq!(with_sent_values(&request, &rows).contains("rows"), expected, "{target} {values:?}");
+        }
+    }
 
     #[test]
     fn a_repeat_that_gets_another_page_or_redirect_counts_as_refused() {

@@ -62,12 +62,13 @@ impl Disk {
     pub(crate) fn synced(&mut self, path: &str, since_ns: u64, now_ns: u64) -> Synced {
         self.end_syncs(now_ns);
         let content = self.tree.file(path).ok().and_then(|file| self.tree.content(file));
-        let is_whole = content.map(|content| !content.is_unsynced());
-        if self.synced_ns <= Some(since_ns) || is_whole == Some(false) {
+        let [is_unsynced, has_bytes] =
+            content.map_or([false; 2], |content| [content.is_unsynced(), content.length() > 0]);
+        if self.synced_ns <= Some(since_ns) || is_unsynced {
             Synced::Nothing
         } else if self.tree.is_name_durable(path) {
             Synced::All
-        } else if is_whole.is_some() {
+        } else if has_bytes {
             Synced::Content
         } else {
             Synced::Nothing
