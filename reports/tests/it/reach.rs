@@ -282,7 +282,8 @@ fn further_conditions_and_empty_functions_of_php_count() {
     needs_programs!();
     if has("php") {
         let project = Project::new("branches.php", "php -n -S 0.0.0.0:8000 branches.php", "true");
-        project.run(RECORD, 0, &["? 3 of 4 changed lines\n", "app/branches.php:16 in choose\n"]);
+        let counts = "? 3 of 4 changed lines; 2 changed conditions not tested both ways\n";
+        project.run(RECORD, 0, &[counts, "app/branches.php:16 in choose\n"]);
     }
 }
 
@@ -291,9 +292,12 @@ fn php_is_measured_between_html() {
     needs_programs!();
     if has("php") {
         let project = Project::new("page.php", "php -n -S 0.0.0.0:8000 page.php", "true");
-        let words = ["? 3 of 4 changed lines\n", "app/page.php:7 in row\n"];
+        let words =
+            ["? 4 of 6 changed lines;", "app/page.php:7,15 in row\n", "declarations: app/page.php:16\n"];
         let text = project.run(RECORD, 0, &words);
         assert!(!text.contains("FAILS"), "{text}");
+        let altered = format!("sed -i \"s/=== 'a'/=== 'c'/\" app/page.php; {RECORD}");
+        project.run(&altered, 0, &["both ways:\n  app/page.php:6 in row: no request takes its branch"]);
     }
 }
 

@@ -6,10 +6,14 @@ function row($word)
     <?php if ($word === 'a') { ?>
         <?php echo 'NEW' ?>
     <?php } else { ?>
-        <b><?= $word; ?></b>
+        <b><?= $word . 'NEW'; ?></b>
     <?php }
     foreach ([$word] as $one): ?>
         <?php echo $one . 'NEW' ?>
+    <?php endforeach;
+    foreach ([] as $one): ?>
+        <?= $one . 'NEW' ?>
+        <i>NEW</i>
     <?php endforeach;
 }
 ?>

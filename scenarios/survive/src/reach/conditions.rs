@@ -1,7 +1,7 @@
 //! The conditions of `if` statements that a change removes or alters, by the text of its files.
 
 use super::diff::{self, Line, indent, says_something};
-use super::tokens::{self, CONDITIONS, Renames, is_name, words};
+use super::tokens::{self, CONDITIONS, Renames, assigns, is_code, is_name, words};
 use programs::stacks::coverage::Runtime;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -34,18 +34,61 @@ fn nesting(word: &str, runtime: Runtime) -> i64 {
 
 /// The index of the word that begins a condition.
 fn keyword(words: &[String], runtime: Runtime) -> Option<usize> {
-    let is_keyword = |word: &String| CONDITIONS.contains(&&**word);
-    // Ruby also has conditions behind a statement.
     let start = words.iter().position(|word| !["}", "else"].contains(&&**word))?;
-    let is_code = |at: &usize| words[..*at].iter().filter(|word| *word == "\"").count() % 2 == 0;
+    // Within a line, Python's `if` is part of an expression. Ruby also has conditions behind a statement.
+    let may_follow = |at: usize| match runtime {
+        Runtime::Python => false,
+        Runtime::Ruby => true,
+        _ => words.get(at + 1).is_some_and(|next| next == "("),
+    };
     (start..words.len())
-        .take(if runtime == Runtime::Ruby { usize::MAX } else { 1 })
-        .filter(|at| is_keyword(&words[*at]))
-        .find(is_code)
+        .filter(|at| CONDITIONS.contains(&&*words[*at]) && (*at == start || may_follow(*at)))
+        .find(|at| is_code(words, *at))
 }
 
-/// Of all that follows an `if`, the words of its condition, without what a formatter may change.
-fn bare(mut all: Vec<String>, runtime: Runtime) -> Vec<String> {
+/// Whether `words` end within a tuple of one element, which only its comma tells from that element.
+fn is_in_short_tuple(words: &[String]) -> bool {
+    let mut depth = 0;
+    let start = words.iter().rposition(|word| {
+        depth += nesting(word, Runtime::Python);
+        depth > 0 || depth == 0 && word == ","
+    });
+    let is_call =
+        |at: usize| at > 0 && (is_name(&words[at - 1]) || nesting(&words[at - 1], Runtime::Python) < 0);
+    start.is_some_and(|at| words[at] == "(" && !is_call(at))
+}
+
+/// `words` without the commas, semicolons and parentheses that a formatter may change.
+fn unformatted(words: impl Iterator<Item = String>, runtime: Runtime) -> Vec<String> {
+    let mut all = Vec::<String>::new();
+    for word in words.filter(|word| word != "\\") {
+        if let [before @ .., last] = &all[..]
+            && [",", ";"].contains(&&**last)
+            && [")", "]", "}"].contains(&&*word)
+            && !(runtime == Runtime::Python && is_in_short_tuple(before))
+        {
+            all.pop();
+        }
+        if word == ")" && matches!(&all[..], [.., opening, name] if opening == "(" && is_name(name)) {
+            all.remove(all.len() - 2);
+        } else {
+            all.push(word);
+        }
+    }
+    while all.pop_if(|last| last == ")").is_some() {}
+    all.into_iter().skip_while(|word| word == "(").collect()
+}
+
+/// The function whose result a `condition` tests, if `statement` assigns that. Go's `err != nil` means nothing without it.
+fn callee(statement: &[String], condition: &[String]) -> Vec<String> {
+    let end = (0..statement.len()).find(|at| assigns(statement, *at)).unwrap_or(0);
+    let is_tested = statement[..end].iter().any(|word| is_name(word) && condition.contains(word));
+    let call = statement[end..].windows(2).find(|pair| is_tested && is_name(&pair[0]) && pair[1] == "(");
+    call.unwrap_or_default().to_vec()
+}
+
+/// Of all that follows an `if`, the words of its condition. `previous` is the line above.
+fn bare(mut all: Vec<String>, previous: &str, runtime: Runtime) -> Option<Vec<String>> {
     let mut depth = 0;
     let outside = Vec::from_iter((0..all.len()).filter(|at| {
         depth += nesting(&all[*at], runtime);
@@ -57,24 +100,20 @@ fn bare(mut all: Vec<String>, runtime: Runtime) -> Vec<String> {
         Runtime::Go => **at + 1 == all.len() && all[**at] == "{",
         _ => true,
     };
-    // In Go, a statement may come first.
-    let start = outside.iter().rfind(|at| runtime == Runtime::Go && all[**at] == ";").map_or(0, |at| at + 1);
-    all.truncate(outside.iter().find(ends).copied().unwrap_or(all.len()));
-    let mut bare = Vec::<String>::new();
-    for word in all.into_iter().skip(start).filter(|word| word != "\\") {
-        bare.pop_if(|last| last == "," && [")", "]", "}"].contains(&&*word));
-        if word == ")" && matches!(&bare[..], [.., opening, name] if opening == "(" && is_name(name)) {
-            bare.remove(bare.len() - 2);
-        } else {
-            bare.push(word);
-        }
+    // Without its colon, Python's `if` is part of an expression.
+    let end = outside.iter().find(ends).copied().or((runtime != Runtime::Python).then_some(all.len()))?;
+    all.truncate(end);
+    if runtime != Runtime::Go {
+        return Some(unformatted(all.into_iter(), runtime));
     }
-    while bare.pop_if(|last| last == ")").is_some() {}
-    bare.into_iter().skip_while(|word| word == "(").collect()
+    let semicolon = outside.into_iter().rfind(|at| all.get(*at).is_some_and(|word| word == ";"));
+    let statement = semicolon.map_or_else(|| words(previous, runtime), |at| all.drain(..=at).collect());
+    let condition = unformatted(all.into_iter(), runtime);
+    Some([callee(&statement, &condition), condition].concat())
 }
 
 /// The words of the condition that begins in the first of `lines`, and the number of its lines.
-fn head(lines: &[Line<'_>], runtime: Runtime) -> Option<(Vec<String>, usize)> {
+fn head(lines: &[Line<'_>], previous: &str, runtime: Runtime) -> Option<(Vec<String>, usize)> {
     let mut all = words(lines[0].1, runtime);
     let at = keyword(&all, runtime)?;
     let is_negated = all[at] == "unless";
@@ -84,7 +123,7 @@ fn head(lines: &[Line<'_>], runtime: Runtime) -> Option<(Vec<String>, usize)> {
     while let Some(line) = lines.get(count) {
         let text = line.1.trim_start();
         let goes_on =
-            all.last().is_some_and(|last| ["&", "|", "\\", ",", ".", "and", "or"].contains(&&**last));
+            all.last().is_some_and(|last| ["&", "|", "\\", ",", ".", "=", "and", "or"].contains(&&**last));
         let is_within = indent(line) > indent(&lines[0]) || text.starts_with([')', ']', '}']);
         if !(is_within && (depth > 0 || goes_on || text.starts_with(['.', '&']))) {
             break;
@@ -94,7 +133,7 @@ fn head(lines: &[Line<'_>], runtime: Runtime) -> Option<(Vec<String>, usize)> {
         all.extend(further);
         count += 1;
     }
-    let mut all = Some(bare(all, runtime)).filter(|all| !all.is_empty())?;
+    let mut all = bare(all, previous, runtime).filter(|all| !all.is_empty())?;
     all.extend(is_negated.then(|| "!".to_owned()));
     Some((all, count))
 }
@@ -107,7 +146,7 @@ fn block<'a>(head: &Line<'_>, lines: &'a [Line<'a>]) -> &'a [Line<'a>] {
 
 fn conditions(lines: &[Line<'_>], runtime: Runtime) -> Vec<Condition> {
     let condition = |at: usize| {
-        let (words, count) = head(&lines[at..], runtime)?;
+        let (words, count) = head(&lines[at..], lines[..at].last().map_or("", |line| line.1), runtime)?;
         let (first, rest) = (&lines[at], &lines[at + count..]);
         let inner = block(first, rest);
         let following = rest[inner.len()..].split_first().filter(|(line, _)| indent(line) >= indent(first));

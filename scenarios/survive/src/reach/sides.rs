@@ -40,7 +40,11 @@ impl Sides<'_> {
         let Some((function, asked)) = self.place(source, condition) else {
             // A request that only the new version serves may keep the later ones from getting there.
             let has_failure = self.report.requests.iter().any(|one| one.outcome == Outcome::Fails);
-            return has_failure.then(|| unseen(file, condition));
+            let outline = self.coverage.outlines.get(&source);
+            let is_statement = outline.is_none_or(|outline| {
+                outline.values().any(|function| function.statements.contains_key(condition.head.start()))
+            });
+            return (has_failure && is_statement).then(|| unseen(file, condition));
         };
         let Condition { branch, next, has_else, .. } = condition;
         let requests = |lines: &RangeInclusive<usize>| self.requests([source, function], lines);

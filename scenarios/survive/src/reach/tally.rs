@@ -139,8 +139,9 @@ impl Tally<'_> {
         self.reach.unknown.extend(edit.roles.iter().filter(|_| !declarations.is_empty()).cloned());
         for (function, numbers) in others {
             // In Go, these may be statements that the compiler has merged into others. In a JVM, their class may not be loaded.
+            // In PHP, they may be HTML.
             if changed.entry(function).or_default().is_empty()
-                || matches!(edit.runtime, Runtime::Go | Runtime::Jvm)
+                || matches!(edit.runtime, Runtime::Go | Runtime::Jvm | Runtime::Php)
             {
                 declarations.extend(numbers);
             }

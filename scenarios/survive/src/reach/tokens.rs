@@ -11,6 +11,9 @@ const KEYWORDS: [&str; 11] =
 /// The words that begin a condition.
 pub(super) const CONDITIONS: [&str; 5] = ["if", "elif", "elsif", "elseif", "unless"];
 
+/// The words after which an expression names its own variables.
+const BINDERS: [&str; 3] = ["for", "lambda", "function"];
+
 fn is_in_name(letter: char) -> bool {
     letter.is_alphanumeric() || letter == '_'
 }
@@ -25,8 +28,18 @@ pub(super) fn words(line: &str, runtime: Runtime) -> Vec<String> {
     let (mut all, mut quote) = (Vec::new(), None);
     let mut rest = line.trim_start();
     while let Some(first) = rest.chars().next() {
-        if quote.is_none() && diff::comment_signs(runtime).iter().any(|sign| rest.starts_with(sign)) {
+        // Without a space in front, the sign is more likely in a regular expression.
+        let is_joined = line[..line.len() - rest.len()].ends_with(|letter: char| !letter.is_whitespace());
+        let is_comment = diff::comment_signs(runtime).iter().any(|sign| rest.starts_with(sign));
+        if is_comment && quote.is_none() && !is_joined {
             break;
+        }
+        if let Some((_, after)) = rest.strip_prefix("/*").and_then(|inner| inner.split_once("*/"))
+            && quote.is_none()
+            && diff::comment_signs(runtime).contains(&"//")
+        {
+            rest = after.trim_start();
+            continue;
         }
         let length = match first {
             '\\' => rest.chars().take(2).map(char::len_utf8).sum(),
@@ -38,24 +51,85 @@ pub(super) fn words(line: &str, runtime: Runtime) -> Vec<String> {
             quote = quote.xor(Some(first));
             all.push("\"".to_owned());
         } else {
-            all.push(if quote.is_some() && !is_in_name(first) {
-                format!("\"{word}")
-            } else {
-                word.to_owned()
+            all.push(match quote {
+                Some(_) if !is_in_name(first) => format!("\"{word}"),
+                None if runtime == Runtime::Php && !is_name(word) => word.to_ascii_lowercase(),
+                _ => word.to_owned(),
             });
         }
-        rest = after.trim_start();
+        rest = if quote.is_some() { after } else { after.trim_start() };
     }
     all
 }
 
-/// The number of words at the start of a line that may be given a value there. All may in the head of a function or loop.
-fn targets(words: &[String], opens_block: bool) -> usize {
+/// Whether `words[at]` isn't in a string.
+pub(super) fn is_code(words: &[String], at: usize) -> bool {
+    words[..at].iter().filter(|word| *word == "\"").count() % 2 == 0
+}
+
+/// Whether `words[at]` may be a variable: it is no text, member, function or constant.
+fn is_variable(words: &[String], at: usize) -> bool {
+    let is_member = match &words[..at] {
+        [.., one, other] if one == "-" && other == ">" || one == ":" && other == ":" => true,
+        before => before.last().is_some_and(|last| last == "."),
+    };
+    let is_called = words.get(at + 1).is_some_and(|next| next == "(");
+    is_code(words, at) && !is_member && !is_called && !words[at].starts_with(char::is_uppercase)
+}
+
+/// Whether `words[at]` is the `=` of an assignment, or of the arrow of a function.
+pub(super) fn assigns(words: &[String], at: usize) -> bool {
     let is_sign =
         |at: usize, signs: &str| words.get(at).is_some_and(|word| word.len() == 1 && signs.contains(&**word));
-    let assigns = |at: &usize| is_sign(*at, "=") && !is_sign(at - 1, "=!<>") && !is_sign(at + 1, "=~");
-    let has_condition = words.iter().any(|word| CONDITIONS.contains(&&**word) || word == "while");
-    if opens_block && !has_condition { words.len() } else { (1..words.len()).find(assigns).unwrap_or(0) }
+    at > 0 && is_sign(at, "=") && !is_sign(at - 1, "=!<>") && !is_sign(at + 1, "=~")
+}
+
+/// Whether the name `words[at]` gets a value within a line with a condition. In Python, a mere `=` may name an argument.
+fn is_assigned(words: &[String], at: usize, runtime: Runtime) -> bool {
+    let others = words[at + 1..].chunks(2).take_while(|pair| pair[0] == ",").count();
+    let end = at + 1 + 2 * others;
+    words.get(end).is_some_and(|word| word == ":") && assigns(words, end + 1)
+        || runtime != Runtime::Python && assigns(words, at + 1)
+}
+
+/// Whether the name `words[at]` is a parameter of a callback, or the variable of a comprehension.
+fn is_parameter(words: &[String], at: usize) -> bool {
+    let is_listed =
+        |word: &&String| is_name(word) && !BINDERS.contains(&&***word) || ",$()".contains(&***word);
+    let start = at - words[..at].iter().rev().take_while(is_listed).count();
+    let end = at + words[at..].iter().take_while(is_listed).count();
+    let has_arrow = assigns(words, end) && words.get(end + 1).is_some_and(|word| word == ">");
+    match &words[..start] {
+        [.., before, last] if last == "|" => before == "{" || before == "do",
+        before => has_arrow || before.last().is_some_and(|last| BINDERS.contains(&&**last)),
+    }
+}
+
+/// The indexes of the words that may be given a value in the line `old`, which has become `new`.
+/// All may in a declaration, or in the head of a function or loop.
+fn targets([old, new]: [&[String]; 2], opens_block: bool, runtime: Runtime) -> Vec<usize> {
+    if old.iter().any(|word| CONDITIONS.contains(&&**word) || word == "while") {
+        let is_used = |at: usize| old[..at].contains(&old[at]) || old[at + 1..].contains(&old[at]);
+        let is_replaced = |at: usize| is_used(at) && !new.contains(&old[at]);
+        let is_target =
+            |at: &usize| is_assigned(old, *at, runtime) || is_parameter(old, *at) && is_replaced(*at);
+        return Vec::from_iter((0..old.len()).filter(|at| is_name(&old[*at])).filter(is_target));
+    }
+    let is_declaration = old.first().is_some_and(|word| word == "var" || word == "let");
+    let assignment = (0..old.len()).find(|at| assigns(old, *at)).filter(|_| !opens_block);
+    Vec::from_iter(0..assignment.unwrap_or(if opens_block || is_declaration { old.len() } else { 0 }))
+}
+
+/// Takes the keys out of `own` that the `other` line leaves out, as JavaScript's `{a}` does with `{a: a}`, and returns them.
+fn drop_keys(own: &mut Vec<String>, other: &[String]) -> Vec<String> {
+    let mut keys = Vec::new();
+    for at in 0..other.len() {
+        let has_colon = |words: &[String]| words.get(at + 1).is_some_and(|word| word == ":");
+        if has_colon(own) && !has_colon(other) && own[at] == other[at] {
+            keys.extend(own.drain(at..at + 2).next());
+        }
+    }
+    keys
 }
 
 /// What the changed files tell of renamed variables.
@@ -83,36 +157,54 @@ impl Renames {
         for until in kept.iter().copied().chain([[old.len(), new.len()]]) {
             let [deleted, added] = [0, 1].map(|version| from[version]..until[version]);
             // Lines may have been added above or below.
-            for (one, other) in deleted.clone().zip(added.clone()).chain(deleted.rev().zip(added.rev())) {
+            let pairs = deleted.clone().zip(added.clone()).chain(deleted.rev().zip(added.rev()));
+            for (one, other) in BTreeSet::from_iter(pairs) {
                 let opens_block = old
                     .get(one + 1)
                     .is_some_and(|next| indent(next) > indent(&old[one]) || next.1.trim() == "{");
-                self.add_line([old[one], new[other]].map(|line| words(line.1, runtime)), opens_block);
+                let mut both = [old[one], new[other]].map(|line| words(line.1, runtime));
+                if runtime == Runtime::Node {
+                    self.drop_keys(&mut both);
+                }
+                self.add_line(both, opens_block, runtime);
             }
             from = until.map(|index| index + 1);
         }
     }
 
-    fn add_line(&mut self, [old, new]: [Vec<String>; 2], opens_block: bool) {
-        let targets = targets(&old, opens_block);
-        let pairs = || old.iter().zip(&new).take(targets).filter(|(one, other)| one != other);
-        if new.len() >= targets && pairs().all(|(one, other)| is_name(one) && is_name(other)) {
-            self.defined.extend(pairs().map(|(one, other)| [one.clone(), other.clone()]));
+    /// A key that a rename spells out is no use of the variable.
+    fn drop_keys(&mut self, [old, new]: &mut [Vec<String>; 2]) {
+        for (version, keys) in [drop_keys(old, new), drop_keys(new, old)].into_iter().enumerate() {
+            for key in keys {
+                let count = &mut self.counts.entry(key).or_default()[version];
+                *count = count.saturating_sub(1);
+            }
+        }
+    }
+
+    fn add_line(&mut self, [old, new]: [Vec<String>; 2], opens_block: bool, runtime: Runtime) {
+        let targets = targets([&old, &new], opens_block, runtime);
+        let pairs = || targets.iter().map(|at| [&old[*at], &new[*at]]).filter(|[one, other]| one != other);
+        if targets.last().is_some_and(|last| *last < new.len()) && pairs().flatten().all(|word| is_name(word))
+        {
+            self.defined.extend(pairs().map(|pair| pair.map(String::clone)));
         }
     }
 
     /// Whether the name `old` is now `new`: where it gets its value, or else in several places, by a word that the old version lacks.
-    fn has(&self, old: &String, new: &String) -> bool {
+    /// The latter is common for other texts, members and functions, so it holds only for a variable.
+    fn has(&self, old: &String, new: &String, is_variable: bool) -> bool {
         let [[had, has], [was_known, uses]] =
             [old, new].map(|word| self.counts.get(word).copied().unwrap_or_default());
         is_name(old)
             && is_name(new)
-            && (was_known == 0 && uses >= 2 && had >= has + 2
+            && (is_variable && was_known == 0 && uses >= 2 && had >= has + 2
                 || self.defined.contains(&[old.clone(), new.clone()]))
     }
 
     /// Whether they turn the words `old` into `new`.
     pub(super) fn explain(&self, old: &[String], new: &[String]) -> bool {
-        old.len() == new.len() && old.iter().zip(new).all(|(one, other)| one == other || self.has(one, other))
+        let is_alike = |at: usize| old[at] == new[at] || self.has(&old[at], &new[at], is_variable(old, at));
+        old.len() == new.len() && (0..old.len()).all(is_alike)
     }
 }

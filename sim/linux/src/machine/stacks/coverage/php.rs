@@ -10,11 +10,13 @@ use std::collections::BTreeMap;
 
 /// A mark asks whether a file with this name and its statement exists, since PHP can't write to a descriptor by its number.
 const MARK: &str = "/.hogwash-probes/ran-";
+/// The tag that begins code and prints its value.
+const ECHO: &str = "<?=";
 /// What a block may follow.
 const CONTROL: &str = "if else elseif for foreach while do switch try catch finally";
 /// What no mark may come before.
 const UNMARKED: &str = "else elseif catch finally case default endif endfor endforeach endwhile endswitch \
-    namespace use declare const function class interface trait enum abstract final readonly <?=";
+    namespace use declare const function class interface trait enum abstract final readonly";
 
 impl Thread {
     pub(super) fn watch_php(&self, Call { number, args }: Call) {
@@ -69,8 +71,14 @@ fn marked(index: usize, source: &Source) -> Option<(String, Outline)> {
             // The count ends with its request, and keeps a loop fast.
             let count = format!("$GLOBALS['hogwash {index} {offset}']");
             let tell = format!("@\\file_exists('{MARK}{index}-{function}-{line}')");
-            let joint = if text[..*offset].ends_with('(') { " and false or" } else { ";" };
-            marked.insert_str(*offset, &format!("({count} = ({count} ?? 0) + 1) > 500 || {tell}{joint} "));
+            let is_echo = text[*offset..].starts_with(ECHO);
+            let joint = if text[..*offset].ends_with('(') && !is_echo { " and false or" } else { ";" };
+            let mark = format!("({count} = ({count} ?? 0) + 1) > 500 || {tell}{joint} ");
+            if is_echo {
+                marked.replace_range(*offset..*offset + ECHO.len(), &format!("<?php {mark}echo "));
+            } else {
+                marked.insert_str(*offset, &mark);
+            }
         }
     }
     Some((marked, parser.outline))
@@ -106,7 +114,7 @@ fn tokens(text: &str) -> Option<Vec<Token<'_>>> {
         let is_comment = rest.starts_with("//") || first == '#' && !rest.starts_with("#[");
         let length = match first {
             _ if rest.starts_with("?>") => html_length(rest),
-            _ if rest.starts_with("<?=") => "<?=".len(),
+            _ if rest.starts_with(ECHO) => ECHO.len(),
             _ if is_comment => {
                 let line = rest.split('\n').next()?;
                 line.find("?>").unwrap_or(line.len())
@@ -117,6 +125,10 @@ fn tokens(text: &str) -> Option<Vec<Token<'_>>> {
             '\'' | '"' | '`' => string_length(rest.as_bytes())?,
             _ => rest.find(|letter| !is_in_word(letter)).unwrap_or(rest.len()).max(1),
         };
+        // Only data follows it.
+        if is_among(&rest[..length], "__halt_compiler") {
+            break;
+        }
         if !(is_comment || rest.starts_with("/*") || first.is_ascii_whitespace()) {
             // The end of the code also ends a statement.
             all.push(Token {
@@ -212,6 +224,8 @@ impl<'a> Parser<'a> {
         // The keywords whose brace is still to come, each with its name and the brackets around it.
         let mut open: Vec<(Token<'a>, &str, usize)> = Vec::new();
         let mut head = None;
+        // The number of tokens up to the end of the head, where a colon may stand for a brace.
+        let mut head_end = self.next + 1;
         let mut previous = "";
         loop {
             let token = self.take()?;
@@ -219,6 +233,7 @@ impl<'a> Parser<'a> {
             match token.text {
                 ";" if brackets == 0 => return Some(head.unwrap_or(token.line)),
                 ":" if brackets == 0 && is_among(first.text, "case default") => return Some(token.line),
+                ":" if is_control && self.next == head_end + 1 => return Some(head.unwrap_or(token.line)),
                 "{" if open.last().is_some_and(|(.., around)| *around == brackets) => {
                     let (keyword, name, _) = open.pop()?;
                     self.definition(keyword, name, scope, depth)?;
@@ -234,7 +249,9 @@ impl<'a> Parser<'a> {
                 ")" | "]" | "}" => {
                     brackets = brackets.checked_sub(1)?;
                     open.retain(|(.., around)| *around <= brackets);
-                    head = head.or((is_control && brackets == 0).then_some(token.line));
+                    if is_control && brackets == 0 && head.is_none() {
+                        (head, head_end) = (Some(token.line), self.next);
+                    }
                     // The rules of a trait and the hooks of a property have no semicolon.
                     if token.text == "}" && brackets == 0 && function.is_none() {
                         return Some(token.line);
