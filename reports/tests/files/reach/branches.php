@@ -6,7 +6,7 @@ function nothing(
 
 function choose($word)
 {
-    nothing();
+    if (!$word) nothing(); else $word = nothing() === null ? strval($word) : 'a';
     if ($word === 'a') {
         return 500;
     } elseif ($word === 'NEW') {

@@ -24,12 +24,15 @@ fn is_served_alike(first: &Answer, second: &Answer) -> bool {
 }
 
 /// The tables in which several new rows have the same value of `request` in one column. So a generated key doesn't count.
-fn with_sent_values(request: &HttpRequest, entries: &[Entry]) -> BTreeSet<String> {
+/// A word of its path is a value only if it looks like an ID, or is among the `names` that users have chosen.
+fn with_sent_values(request: &HttpRequest, names: &BTreeSet<String>, entries: &[Entry]) -> BTreeSet<String> {
     let route = decode::pattern(requests::path(request));
     // Such values are also the defaults of columns, or the kinds of events.
     let is_constant = |(place, value): &(Place, String)| {
         ["", "true", "false"].contains(&&**value)
-            || matches!(place, Place::Segment(_)) && route.split('/').any(|own| own == value)
+            || matches!(place, Place::Segment(_))
+                && route.split('/').any(|own| own == value)
+                && !names.contains(value)
     };
     let sent = vary::values(request).into_iter().filter(|one| !is_constant(one));
     let sent = BTreeSet::from_iter(sent.map(|(_, value)| value));
@@ -149,7 +152,9 @@ impl Lab {
             let count = |all: &[Entry]| all.iter().filter(|own| own.part == *part && is_new_row(own)).count();
             (part.name().to_owned(), count(&twice) > count(&once))
         };
-        let mut with_sent_values = with_sent_values(&recorded.request, &twice);
+        let earlier = self.operations.exchanges[..exchange].iter().flat_map(|one| vary::values(&one.request));
+        let names = earlier.filter(|(place, _)| !matches!(place, Place::Segment(_))).map(|(_, value)| value);
+        let mut with_sent_values = with_sent_values(&recorded.request, &names.collect(), &twice);
         with_sent_values.retain(|table| !self.opens_session(exchange, table));
         Some(Repeat {
             is_served: is_served_alike(answers[0].as_ref()?, &second),
@@ -205,6 +210,7 @@ mod tests {
         for (target, values, expected) in [
             ("/posts/1/like", ["1", "1"], true),
             ("/tags?name=red", ["red", "red"], true),
+            ("/users/alice/follow", ["alice", "alice"], true),
             ("/posts/1/like", ["1", "2"], false),
             ("/posts/1/like", ["like", "like"], false),
             ("/visit/", ["", ""], false),
@@ -217,7 +223,8 @@ mod tests {
                 fields: vec![("column".to_owned(), Some(value.to_owned()))],
                 before: Vec::new(),
             });
-            assert_eq!(with_sent_values(&request, &rows).contains("rows"), expected, "{target} {values:?}");
+            let tables = with_sent_values(&request, &["alice".to_owned()].into(), &rows);
+            assert_eq!(tables.contains("rows"), expected, "{target} {values:?}");
         }
     }
 

@@ -15,8 +15,16 @@ pub(super) struct Condition {
     /// The `else` that follows, or else the next statement.
     pub(super) next: Option<RangeInclusive<usize>>,
     pub(super) has_else: bool,
+    test: Test,
+}
+
+/// What a condition tests.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Test {
     /// Without what a formatter may change.
     words: Vec<String>,
+    /// See [`callee`].
+    callee: Option<String>,
 }
 
 impl Condition {
@@ -80,15 +88,18 @@ fn unformatted(words: impl Iterator<Item = String>, runtime: Runtime) -> Vec<Str
 }
 
 /// The function whose result a `condition` tests, if `statement` assigns that. Go's `err != nil` means nothing without it.
-fn callee(statement: &[String], condition: &[String]) -> Vec<String> {
-    let end = (0..statement.len()).find(|at| assigns(statement, *at)).unwrap_or(0);
-    let is_tested = statement[..end].iter().any(|word| is_name(word) && condition.contains(word));
-    let call = statement[end..].windows(2).find(|pair| is_tested && is_name(&pair[0]) && pair[1] == "(");
-    call.unwrap_or_default().to_vec()
+fn callee(statement: &[String], condition: &[String]) -> Option<String> {
+    let end = (0..statement.len()).find(|at| assigns(statement, *at))?;
+    let is_tested = |name: &String| {
+        (0..condition.len()).any(|at| condition[at] == *name && (at == 0 || condition[at - 1] != "."))
+    };
+    statement[..end].iter().find(|word| is_name(word) && is_tested(word))?;
+    let call = statement[end..].windows(2).find(|pair| is_name(&pair[0]) && pair[1] == "(")?;
+    Some(call[0].clone())
 }
 
-/// Of all that follows an `if`, the words of its condition. `previous` is the line above.
-fn bare(mut all: Vec<String>, previous: &str, runtime: Runtime) -> Option<Vec<String>> {
+/// Of all that follows an `if`, what its condition tests. `previous` is the line above.
+fn bare(mut all: Vec<String>, previous: &str, runtime: Runtime) -> Option<Test> {
     let mut depth = 0;
     let outside = Vec::from_iter((0..all.len()).filter(|at| {
         depth += nesting(&all[*at], runtime);
@@ -104,16 +115,16 @@ fn bare(mut all: Vec<String>, previous: &str, runtime: Runtime) -> Option<Vec<St
     let end = outside.iter().find(ends).copied().or((runtime != Runtime::Python).then_some(all.len()))?;
     all.truncate(end);
     if runtime != Runtime::Go {
-        return Some(unformatted(all.into_iter(), runtime));
+        return Some(Test { words: unformatted(all.into_iter(), runtime), callee: None });
     }
     let semicolon = outside.into_iter().rfind(|at| all.get(*at).is_some_and(|word| word == ";"));
     let statement = semicolon.map_or_else(|| words(previous, runtime), |at| all.drain(..=at).collect());
     let condition = unformatted(all.into_iter(), runtime);
-    Some([callee(&statement, &condition), condition].concat())
+    Some(Test { callee: callee(&statement, &condition), words: condition })
 }
 
-/// The words of the condition that begins in the first of `lines`, and the number of its lines.
-fn head(lines: &[Line<'_>], previous: &str, runtime: Runtime) -> Option<(Vec<String>, usize)> {
+/// What the condition tests that begins in the first of `lines`, and the number of its lines.
+fn head(lines: &[Line<'_>], previous: &str, runtime: Runtime) -> Option<(Test, usize)> {
     let mut all = words(lines[0].1, runtime);
     let at = keyword(&all, runtime)?;
     let is_negated = all[at] == "unless";
@@ -133,9 +144,9 @@ fn head(lines: &[Line<'_>], previous: &str, runtime: Runtime) -> Option<(Vec<Str
         all.extend(further);
         count += 1;
     }
-    let mut all = bare(all, previous, runtime).filter(|all| !all.is_empty())?;
-    all.extend(is_negated.then(|| "!".to_owned()));
-    Some((all, count))
+    let mut test = bare(all, previous, runtime).filter(|test| !test.words.is_empty())?;
+    test.words.extend(is_negated.then(|| "!".to_owned()));
+    Some((test, count))
 }
 
 /// The first of `lines`, as far as they are in the block that `head` opens.
@@ -146,7 +157,7 @@ fn block<'a>(head: &Line<'_>, lines: &'a [Line<'a>]) -> &'a [Line<'a>] {
 
 fn conditions(lines: &[Line<'_>], runtime: Runtime) -> Vec<Condition> {
     let condition = |at: usize| {
-        let (words, count) = head(&lines[at..], lines[..at].last().map_or("", |line| line.1), runtime)?;
+        let (test, count) = head(&lines[at..], lines[..at].last().map_or("", |line| line.1), runtime)?;
         let (first, rest) = (&lines[at], &lines[at + count..]);
         let inner = block(first, rest);
         let following = rest[inner.len()..].split_first().filter(|(line, _)| indent(line) >= indent(first));
@@ -160,7 +171,7 @@ fn conditions(lines: &[Line<'_>], runtime: Runtime) -> Vec<Condition> {
             branch: statements.next().map(|start| start..=statements.next_back().unwrap_or(start)),
             next: following.map(|(line, rest)| line.0..=block(line, rest).last().unwrap_or(line).0),
             has_else: following.is_some_and(|(line, _)| is_else(line)),
-            words,
+            test,
         })
     };
     (0..lines.len()).filter_map(condition).collect()
@@ -169,7 +180,7 @@ fn conditions(lines: &[Line<'_>], runtime: Runtime) -> Vec<Condition> {
 /// The conditions that the new version lacks, each with the index of its file. One that has moved, or has other names, isn't lost.
 pub(super) fn lost(files: &[(Runtime, [&str; 2])]) -> Vec<(usize, Condition)> {
     let mut renames = Renames::default();
-    let (mut old, mut new) = (Vec::new(), BTreeMap::<Vec<String>, usize>::new());
+    let (mut old, mut new) = (Vec::new(), BTreeMap::<Test, usize>::new());
     for (file, (runtime, texts)) in files.iter().enumerate() {
         let [before, after] = texts.map(|text| diff::code(text, diff::comment_signs(*runtime)));
         let pairs = diff::common(&before, &after, 0);
@@ -177,28 +188,34 @@ pub(super) fn lost(files: &[(Runtime, [&str; 2])]) -> Vec<(usize, Condition)> {
         let kept = BTreeSet::from_iter(pairs.iter().map(|pair| before[pair[0]].0));
         let is_edited = |one: &Condition| !one.head.clone().all(|line| kept.contains(&line));
         old.extend(conditions(&before, *runtime).into_iter().map(|one| (is_edited(&one), file, one)));
-        conditions(&after, *runtime).into_iter().for_each(|one| *new.entry(one.words).or_default() += 1);
+        conditions(&after, *runtime).into_iter().for_each(|one| *new.entry(one.test).or_default() += 1);
     }
     // Of equal conditions, those in unchanged lines have stayed.
     old.sort_by_key(|(is_edited, ..)| *is_edited);
     old.retain(|(.., one)| {
-        new.get_mut(&one.words).filter(|count| **count > 0).map(|count| *count -= 1).is_none()
+        new.get_mut(&one.test).filter(|count| **count > 0).map(|count| *count -= 1).is_none()
     });
     // Only those that differ in nothing but names need to be compared.
     let shape =
-        |words: &[String]| Vec::from_iter(words.iter().map(|word| (!is_name(word)).then(|| word.clone())));
+        |test: &Test| Vec::from_iter(test.words.iter().map(|word| (!is_name(word)).then(|| word.clone())));
     let mut by_shape = BTreeMap::<_, Vec<_>>::new();
-    for (words, count) in new {
-        by_shape.entry(shape(&words)).or_default().extend(std::iter::repeat_n(words, count));
+    for (test, count) in new {
+        by_shape.entry(shape(&test)).or_default().extend(std::iter::repeat_n(test, count));
     }
-    old.retain(|(.., one)| {
-        let Some(alike) = by_shape.get_mut(&shape(&one.words)) else { return true };
-        alike
-            .iter()
-            .position(|words| renames.explain(&one.words, words))
-            .map(|at| alike.swap_remove(at))
-            .is_none()
-    });
+    // A call that is wrapped, or is further up, isn't seen. Such conditions get those that are left over.
+    for may_lack_callee in [false, true] {
+        old.retain(|(.., Condition { test, .. })| {
+            let Some(alike) = by_shape.get_mut(&shape(test)) else { return true };
+            let has_callee = |other: &Test| match (&test.callee, &other.callee) {
+                (Some(old), Some(new)) => old == new || renames.has(old, new, false),
+                (old, new) => may_lack_callee || old == new,
+            };
+            let at = alike
+                .iter()
+                .position(|other| has_callee(other) && renames.explain(&test.words, &other.words));
+            at.map(|at| alike.swap_remove(at)).is_none()
+        });
+    }
     old.sort_by_key(|(_, file, one)| (*file, *one.head.start()));
     old.into_iter().map(|(_, file, one)| (file, one)).collect()
 }

@@ -14,6 +14,9 @@ pub(super) const CONDITIONS: [&str; 5] = ["if", "elif", "elsif", "elseif", "unle
 /// The words after which an expression names its own variables.
 const BINDERS: [&str; 3] = ["for", "lambda", "function"];
 
+/// How far a list of variables is followed. A list of data may be very long.
+const LIST_MAX: usize = 16;
+
 fn is_in_name(letter: char) -> bool {
     letter.is_alphanumeric() || letter == '_'
 }
@@ -74,7 +77,8 @@ fn is_variable(words: &[String], at: usize) -> bool {
         before => before.last().is_some_and(|last| last == "."),
     };
     let is_called = words.get(at + 1).is_some_and(|next| next == "(");
-    is_code(words, at) && !is_member && !is_called && !words[at].starts_with(char::is_uppercase)
+    let is_constant = words[at].starts_with(char::is_uppercase) && (at == 0 || words[at - 1] != "$");
+    is_code(words, at) && !is_member && !is_called && !is_constant
 }
 
 /// Whether `words[at]` is the `=` of an assignment, or of the arrow of a function.
@@ -86,7 +90,7 @@ pub(super) fn assigns(words: &[String], at: usize) -> bool {
 
 /// Whether the name `words[at]` gets a value within a line with a condition. In Python, a mere `=` may name an argument.
 fn is_assigned(words: &[String], at: usize, runtime: Runtime) -> bool {
-    let others = words[at + 1..].chunks(2).take_while(|pair| pair[0] == ",").count();
+    let others = words[at + 1..].chunks(2).take(LIST_MAX).take_while(|pair| pair[0] == ",").count();
     let end = at + 1 + 2 * others;
     words.get(end).is_some_and(|word| word == ":") && assigns(words, end + 1)
         || runtime != Runtime::Python && assigns(words, at + 1)
@@ -96,8 +100,8 @@ fn is_assigned(words: &[String], at: usize, runtime: Runtime) -> bool {
 fn is_parameter(words: &[String], at: usize) -> bool {
     let is_listed =
         |word: &&String| is_name(word) && !BINDERS.contains(&&***word) || ",$()".contains(&***word);
-    let start = at - words[..at].iter().rev().take_while(is_listed).count();
-    let end = at + words[at..].iter().take_while(is_listed).count();
+    let start = at - words[..at].iter().rev().take(LIST_MAX).take_while(is_listed).count();
+    let end = at + words[at..].iter().take(LIST_MAX).take_while(is_listed).count();
     let has_arrow = assigns(words, end) && words.get(end + 1).is_some_and(|word| word == ">");
     match &words[..start] {
         [.., before, last] if last == "|" => before == "{" || before == "do",
@@ -108,15 +112,19 @@ fn is_parameter(words: &[String], at: usize) -> bool {
 /// The indexes of the words that may be given a value in the line `old`, which has become `new`.
 /// All may in a declaration, or in the head of a function or loop.
 fn targets([old, new]: [&[String]; 2], opens_block: bool, runtime: Runtime) -> Vec<usize> {
-    if old.iter().any(|word| CONDITIONS.contains(&&**word) || word == "while") {
+    let assignment = (0..old.len()).find(|at| assigns(old, *at));
+    if let Some(keyword) = old.iter().position(|word| CONDITIONS.contains(&&**word) || word == "while") {
+        let leading = assignment.filter(|at| *at < keyword).unwrap_or(0);
         let is_used = |at: usize| old[..at].contains(&old[at]) || old[at + 1..].contains(&old[at]);
         let is_replaced = |at: usize| is_used(at) && !new.contains(&old[at]);
         let is_target =
             |at: &usize| is_assigned(old, *at, runtime) || is_parameter(old, *at) && is_replaced(*at);
-        return Vec::from_iter((0..old.len()).filter(|at| is_name(&old[*at])).filter(is_target));
+        return Vec::from_iter(
+            (0..old.len()).filter(|at| *at < leading || is_name(&old[*at]) && is_target(at)),
+        );
     }
     let is_declaration = old.first().is_some_and(|word| word == "var" || word == "let");
-    let assignment = (0..old.len()).find(|at| assigns(old, *at)).filter(|_| !opens_block);
+    let assignment = assignment.filter(|_| !opens_block);
     Vec::from_iter(0..assignment.unwrap_or(if opens_block || is_declaration { old.len() } else { 0 }))
 }
 
@@ -193,7 +201,7 @@ impl Renames {
 
     /// Whether the name `old` is now `new`: where it gets its value, or else in several places, by a word that the old version lacks.
     /// The latter is common for other texts, members and functions, so it holds only for a variable.
-    fn has(&self, old: &String, new: &String, is_variable: bool) -> bool {
+    pub(super) fn has(&self, old: &String, new: &String, is_variable: bool) -> bool {
         let [[had, has], [was_known, uses]] =
             [old, new].map(|word| self.counts.get(word).copied().unwrap_or_default());
         is_name(old)

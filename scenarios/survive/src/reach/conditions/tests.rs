@@ -120,6 +120,8 @@ fn a_rename_is_known_by_the_line_that_gives_the_variable_its_value() {
         (Runtime::Go, "b := 1\nif x, e := g(); e == nil {\n\tif x {\n\t}\n}", &[("x", "b")]),
         (Runtime::Go, "b := 1\nvar x *Error\nif As(e, &x) {\n}", &[("x", "b")]),
         (Runtime::Python, "b = 1\nif any(x.done for x in c):\n  h()", &[("x", "b")]),
+        (Runtime::Python, "b = 1\nx = [c for c in d if c]\nif x:\n  h()", &[("x", "b")]),
+        (Runtime::Php, "global $X;\nif ($X) h();", &[("X", "Y")]),
         (Runtime::Ruby, "b = 1\nreturn if c.any? { |x| x.done }", &[("x", "b")]),
         (Runtime::Node, "b = 1;\nif (c.some((x, y) => x > y)) h();", &[("x", "b")]),
         (Runtime::Node, "const { x } = c;\nif (x) h({ x });", &[("{ x }", "{ x: y }"), ("(x)", "(y)")]),
@@ -159,7 +161,10 @@ fn another_member_text_function_or_constant_is_no_rename_even_in_two_places() {
 fn in_go_a_new_check_of_an_error_does_not_stand_for_a_removed_one() {
     let check = |name: &str| format!("err = {name}(r)\nif err != nil {{\n\treturn err\n}}\n");
     assert_eq!(first_lines(Runtime::Go, &check("authorize"), &check("validate")), [2]);
-    assert_eq!(first_lines(Runtime::Go, &check("f"), &check("f").replace("(r)", "(r, 1)")), [0; 0]);
+    for arguments in ["(r, 1)", "(\n\tr,\n)", "(r)\ncancel()"] {
+        let new = check("f").replace("(r)", arguments);
+        assert_eq!(first_lines(Runtime::Go, &check("f"), &new), [0; 0], "{new}");
+    }
 }
 
 #[test]

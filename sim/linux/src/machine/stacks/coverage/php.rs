@@ -250,7 +250,8 @@ impl<'a> Parser<'a> {
                     brackets = brackets.checked_sub(1)?;
                     open.retain(|(.., around)| *around <= brackets);
                     if is_control && brackets == 0 && head.is_none() {
-                        (head, head_end) = (Some(token.line), self.next);
+                        head = Some(token.line);
+                        head_end = if is_among(first.text, "else do") { head_end } else { self.next };
                     }
                     // The rules of a trait and the hooks of a property have no semicolon.
                     if token.text == "}" && brackets == 0 && function.is_none() {
