@@ -9,6 +9,7 @@ mod answers;
 mod conditions;
 mod diff;
 mod edits;
+mod renames;
 mod sides;
 mod tally;
 mod tokens;

@@ -6,8 +6,8 @@ function nothing(
 
 function choose($word)
 {
-    if (!$word) nothing(); else $word = nothing() === null ? strval($word) : 'a';
-    if ($word === 'a') {
+    if (nothing()) exit; else $word = !$word ? strval(0) : $word;
+    if ($word !== 'b') {
         return 500;
     } elseif ($word === 'NEW') {
         return 500;

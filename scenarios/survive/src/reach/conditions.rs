@@ -1,7 +1,8 @@
 //! The conditions of `if` statements that a change removes or alters, by the text of its files.
 
 use super::diff::{self, Line, indent, says_something};
-use super::tokens::{self, CONDITIONS, Renames, assigns, is_code, is_name, words};
+use super::renames::Renames;
+use super::tokens::{self, CONDITIONS, assignment, is_code, is_member, is_name, words};
 use programs::stacks::coverage::Runtime;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -89,10 +90,9 @@ fn unformatted(words: impl Iterator<Item = String>, runtime: Runtime) -> Vec<Str
 
 /// The function whose result a `condition` tests, if `statement` assigns that. Go's `err != nil` means nothing without it.
 fn callee(statement: &[String], condition: &[String]) -> Option<String> {
-    let end = (0..statement.len()).find(|at| assigns(statement, *at))?;
-    let is_tested = |name: &String| {
-        (0..condition.len()).any(|at| condition[at] == *name && (at == 0 || condition[at - 1] != "."))
-    };
+    let end = assignment(statement)?;
+    let is_tested =
+        |name: &String| (0..condition.len()).any(|at| condition[at] == *name && !is_member(condition, at));
     statement[..end].iter().find(|word| is_name(word) && is_tested(word))?;
     let call = statement[end..].windows(2).find(|pair| is_name(&pair[0]) && pair[1] == "(")?;
     Some(call[0].clone())
