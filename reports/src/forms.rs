@@ -1,5 +1,6 @@
 //! Formats of stored runs for other tools.
 
+pub(crate) mod analysis;
 pub(crate) mod batch;
 pub mod elle;
 pub mod github;
@@ -7,7 +8,6 @@ pub mod issue;
 pub mod json;
 pub mod junit;
 pub mod ledger;
-pub(crate) mod path;
 pub(crate) mod pcap;
 pub mod perfetto;
 mod spool;

@@ -2,7 +2,6 @@
 //!
 //! All text is readable without the script, which adds zooming, panning and details.
 
-mod calls;
 mod data;
 mod overview;
 mod passage;
@@ -35,6 +34,7 @@ const SCRIPT: &str = include_str!("page/page.js");
 /// The inputs of a page.
 pub struct Page<'a> {
     run: &'a PastRun,
+    call: String,
     reproduce: String,
     shrink: String,
     why: Vec<String>,
@@ -65,6 +65,7 @@ impl<'a> Page<'a> {
         let reproduce = Reproduce::by(call, stack, &run.plan, None, Some(&stored));
         Self {
             run,
+            call: call.to_owned(),
             reproduce: reproduce.line(),
             shrink: reproduce.minimize().unwrap_or_default(),
             happened: Happened::of(run.events()),

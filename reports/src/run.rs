@@ -1,12 +1,16 @@
 //! What a single run shows: its verdicts, measures and requests, in words.
 
 pub(crate) mod account;
+pub(crate) mod analyses;
+pub(crate) mod analysis;
+pub(crate) mod calls;
 pub(crate) mod causality;
 pub(crate) mod cause;
 pub(crate) mod clues;
 pub mod compare;
 pub(crate) mod conclusion;
 pub(crate) mod costs;
+pub(crate) mod damage;
 pub(crate) mod exits;
 pub(crate) mod failures;
 pub(crate) mod happened;
@@ -14,6 +18,7 @@ pub mod ledger;
 pub(crate) mod likely;
 pub(crate) mod logs;
 pub(crate) mod loss;
+pub(crate) mod lost;
 pub mod measures;
 pub(crate) mod moment;
 pub(crate) mod pace;
@@ -24,6 +29,8 @@ pub(crate) mod requests;
 pub mod sharing;
 pub(crate) mod software;
 pub(crate) mod stalls;
+pub(crate) mod troubles;
 pub(crate) mod unmodelled;
+pub(crate) mod unsynced;
 pub(crate) mod witness;
 pub(crate) mod words;

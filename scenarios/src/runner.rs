@@ -160,7 +160,12 @@ impl RunReport {
 
     /// The summary that the store keeps.
     pub fn summary(&self) -> RunSummary {
-        RunSummary { programs: store::digests(&self.coverage.files), ..self.results() }
+        let (mask, mut power_losses) =
+            (sim::secrets::Mask::of(&self.plan.secrets), self.power_losses.clone());
+        for file in power_losses.iter_mut().flat_map(|loss| &mut loss.files) {
+            file.path = mask.conceal(&file.path).into_owned();
+        }
+        RunSummary { programs: store::digests(&self.coverage.files), power_losses, ..self.results() }
     }
 
     /// The summary without the files that it used, which only a replay needs.
@@ -188,6 +193,7 @@ impl RunReport {
             violations: self.broken(),
             nothing_served: self.nothing_served.clone(),
             outage: self.outage,
+            power_losses: Vec::new(),
             untested: by_law().filter(|(_, law)| law.is_untested()).map(|(name, _)| name).collect(),
             provenance: Provenance::here(),
             programs: std::collections::BTreeMap::new(),

@@ -129,6 +129,9 @@ pub struct RunSummary {
     /// The longest outage, if any request failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage: Option<invariants::outage::Outage>,
+    /// The files that power losses changed. The summaries in a batch's journal leave them out.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub power_losses: Vec<sim::world::PowerLoss>,
     /// Laws that the plan asks for, and that the run didn't exercise.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub untested: Vec<String>,

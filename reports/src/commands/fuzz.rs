@@ -14,7 +14,7 @@ use crate::forms::{batch, github, swept};
 use crate::interrupt;
 use crate::program::Program;
 use crate::run::cause::described;
-use crate::run::conclusion::listed;
+use crate::run::conclusion::{self, listed};
 use crate::run::reproduce::{self, Started};
 use crate::run::software;
 use crate::run::words::{brief, law_in_words};
@@ -117,7 +117,11 @@ fn show_software(program: &Program, batch: &Batch) {
         } else {
             println!(
                 "{}",
-                harmless(&format!("{} runs:\n{}", scenario.name, software::lines(&all).join("\n")))
+                harmless(&format!(
+                    "{} runs:\n{}",
+                    scenario.name,
+                    conclusion::summary(&software::of(&all)).join("\n")
+                ))
             );
         }
     }

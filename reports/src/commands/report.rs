@@ -4,10 +4,13 @@
 use crate::cli::{ReportArgs, ReportFormat};
 use crate::commands::show;
 use crate::exit::Exit;
-use crate::forms::{elle, github, issue, json, junit, ledger, path, pcap, perfetto};
+use crate::forms::{analysis, elle, github, issue, json, junit, ledger, pcap, perfetto};
 use crate::page::Page;
 use crate::program::Program;
+use crate::run::analysis::Subject;
+use crate::run::calls;
 use crate::run::cause::described;
+use crate::run::happened::Happened;
 use crate::run::past::PastRun;
 use crate::run::path::{last_ns, paths};
 use crate::run::reproduce::Reproduce;
@@ -18,7 +21,9 @@ use anyhow::{Context, Result, bail};
 use invariants::Verdict;
 use scenarios::runner;
 use scenarios::store::StoredRun;
-use serde_json::json;
+use serde_json::{Value, json};
+use sim::history::Id;
+use sim::text::harmless;
 use std::collections::BTreeMap;
 use std::io::{IsTerminal, Write};
 use std::path::Path;
@@ -53,12 +58,7 @@ pub(crate) fn report(program: &Program, arguments: &ReportArgs) -> Result<Exit> 
     let page = || Page::of(&run, program.stack.as_ref(), &program.call()).with_request(arguments.request);
     let text = match arguments.format {
         ReportFormat::Html => page().with_passage(program.stack.clone()).html(),
-        ReportFormat::Path => {
-            let id = arguments.request.or_else(|| page().first_request());
-            let found =
-                paths(&run, &program.stack, id.as_slice())?.pop().context("this run has no requests")?;
-            if program.json() { path::json(&run, &found) } else { path::text(&run, &found) }
-        }
+        ReportFormat::Path => path(program, &run, arguments.request.or_else(|| page().first_request()))?,
         ReportFormat::Pcap => return packets(program, &run, arguments.output.as_deref()),
         ReportFormat::Perfetto => perfetto::trace(&run),
         ReportFormat::Junit => junit::xml(&run, &reproduce),
@@ -84,6 +84,23 @@ pub(crate) fn report(program: &Program, arguments: &ReportArgs) -> Result<Exit> 
         None => print!("{text}"),
     }
     Ok(Exit::Success)
+}
+
+/// The calls of the request `id`, as text or JSON lines.
+fn path(program: &Program, run: &PastRun, id: Option<Id>) -> Result<String> {
+    let paths = paths(run, &program.stack, id.as_slice())?;
+    let id = paths.first().context("this run has no requests")?.id;
+    let found = calls::analysis(&Subject { paths: &paths, ..Subject::of(run, &Happened::default()) });
+    let lines = if program.json() {
+        let calls = found.fields.get(calls::FIELD).and_then(Value::as_array);
+        calls.into_iter().flatten().map(Value::to_string).collect()
+    } else {
+        let mut lines = vec![harmless(&format!("request {id} of {}", run.title()))];
+        lines.extend(analysis::lines(&found.details));
+        lines.extend(found.is_empty().then(|| "its client sent nothing".to_owned()));
+        lines
+    };
+    Ok(lines.into_iter().map(|line| line + "\n").collect())
 }
 
 fn finished(program: &Program, path: &Path) {

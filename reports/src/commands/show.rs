@@ -1,10 +1,11 @@
 //! Prints a run: a summary, all details with `-v`, or a JSON line.
 
 use crate::exit::Exit;
+use crate::forms::analysis;
 use crate::program::Program;
-use crate::run::clues;
+use crate::run::analyses;
+use crate::run::analysis::{Analysis, Subject};
 use crate::run::conclusion::{self, RunVerdict, title};
-use crate::run::exits;
 use crate::run::happened::Happened;
 use crate::run::measures::Figures;
 use crate::run::reproduce::{self, Reproduce};
@@ -46,12 +47,18 @@ pub(crate) fn run(program: &Program, shown: &Shown<'_>) {
             "warning: clients found no way to write, so they would notice no lost data: `http-create` names one, and `pages` says that reads are enough"
         );
     }
-    let software = programs::software(&report.plan, program.stack.as_ref());
+    let summary = report.summary();
+    let subject = Subject {
+        stored: report.stored.clone(),
+        stack: Some(program.stack.as_ref()),
+        call: program.call(),
+        wants_details: program.common.verbose > 0,
+        ..Subject::new(&report.plan, &summary, happened)
+    };
+    let analyses = analyses::of(&subject);
     if program.json() {
         let mut line = finished(report);
-        if !software.is_empty() {
-            line["software"] = crate::run::software::json(&software);
-        }
+        analysis::add_to(&mut line, &analyses);
         if let Some(figures) = figures {
             line["figures"] = json!(figures);
         }
@@ -59,19 +66,8 @@ pub(crate) fn run(program: &Program, shown: &Shown<'_>) {
         line["never-happened"] = json!(never);
         let idle = happened.without_effect(&report.plan);
         line["without-effect"] = json!(idle.iter().map(|fault| fault.name.as_str()).collect::<Vec<_>>());
-        line["unanswered-calls"] = json!(happened.unanswered(&report.plan));
-        line["killed-processes"] = json!(happened.killed(&report.plan));
-        line["unmodelled"] = json!(happened.unmodelled(&report.plan));
-        line["versions"] = json!(happened.versions(&report.plan));
         line["run-error"] = json!(report.nothing_served.as_ref().filter(|_| report.is_error));
         line["minorities"] = json!(happened.minorities.all(&report.plan));
-        if let Some(damage) = happened.damage(report) {
-            let names = Vec::from_iter(
-                damage.faults.iter().filter_map(|index| Some(&report.plan.faults.get(*index)?.name)),
-            );
-            line["damage"] = json!({"from-ns": damage.from_ns, "to-ns": damage.to_ns, "faults": names});
-        }
-        clues::add_to(&mut line, report, happened, &conclusion::ranked(report, happened));
         if *is_measured {
             line["measured-costs"] = json!(true);
         }
@@ -85,15 +81,15 @@ pub(crate) fn run(program: &Program, shown: &Shown<'_>) {
     let is_error = report.is_error && verdict != RunVerdict::Violated;
     let verdict = if is_error { paint.doubtful("ERROR, no verdict") } else { verdict.painted(paint) };
     println!("{verdict}: {}{why}", paint.strong(&title(report)));
-    let mut lines = conclusion::lines(report, happened, sharing, *figures, program.stack.as_ref());
-    lines.extend(crate::run::software::lines(&software));
+    let mut lines =
+        conclusion::lines(report, (&subject, &analyses), sharing, *figures, program.stack.as_ref());
     if *is_measured {
         let text = "requests take the CPU time that was measured on this host; with `--costs none`, computing is free and the run holds";
         lines.extend(conclusion::lines_of("costs", text));
     }
     lines.iter().for_each(|line| println!("{}", harmless(line)));
     if program.common.verbose > 0 {
-        details(program, shown);
+        details(program, shown, &analyses);
     }
     if !program.common.quiet {
         eprintln!("  {}", conclusion::pace(report));
@@ -101,7 +97,7 @@ pub(crate) fn run(program: &Program, shown: &Shown<'_>) {
 }
 
 /// The details that the summary leaves out.
-fn details(program: &Program, shown: &Shown<'_>) {
+fn details(program: &Program, shown: &Shown<'_>, analyses: &[Analysis]) {
     let Shown { report, happened, sharing, figures, .. } = shown;
     println!();
     for fault in happened.faults(&report.plan) {
@@ -110,15 +106,10 @@ fn details(program: &Program, shown: &Shown<'_>) {
     for fault in happened.never(&report.plan) {
         println!("  never happened: {}", describe::fault(fault));
     }
-    for text in clues::lost_files(report).filter(|_| report.plan.is_programs()) {
-        println!("  unsynced: {}", harmless(&text));
+    for one in analyses.iter().filter(|one| !one.details.is_empty()) {
+        println!("  {}:", harmless(&one.title));
+        analysis::lines(&one.details).iter().for_each(|line| println!("  {line}"));
     }
-    for exit in exits::unordered(&report.plan, happened) {
-        let (node, at) = (&report.plan.nodes[exit.node.0 as usize].name, duration_text::readable(exit.at_ns));
-        println!("  exit: {node} at {at}: {}", harmless(exit.why.as_deref().unwrap_or_default()));
-    }
-    happened.unanswered(&report.plan).iter().for_each(|call| println!("  {call}"));
-    happened.versions(&report.plan).iter().for_each(|version| println!("  {version}"));
     // Most laws are about services that record more than programs do.
     let is_told = |law: &&LawReport| law.named || !law.is_idle() || !report.plan.is_programs();
     laws(program, &report.laws.iter().filter(is_told).cloned().collect::<Vec<_>>());

@@ -6,11 +6,14 @@ use crate::batch::progress::Steps;
 use crate::batch::selection;
 use crate::cli::ShrinkArgs;
 use crate::exit::Exit;
+use crate::forms::analysis;
 use crate::interrupt;
 use crate::program::Program;
-use crate::run::clues;
+use crate::run::analysis::Subject;
+use crate::run::happened::Happened;
 use crate::run::reproduce::{self, Reproduce, VariantOf};
 use crate::run::words::brief;
+use crate::run::{stalls, unsynced};
 use anyhow::{Context, Result, bail};
 use scenarios::explain::{Explanation, explain_shrunk};
 use scenarios::replay::{self, Recorded};
@@ -170,24 +173,24 @@ fn show(shrunk: &Shrunk) {
     println!("{}: {}", shrunk.broken.invariant, harmless(&brief(&shrunk.broken.message)));
     println!("  from {}", size(&shrunk.before));
     println!("  to   {}, in {}", size(&shrunk.after), counted(shrunk.runs, "run"));
-    for lost in clues::lost_files(&shrunk.report).filter(|_| shrunk.plan.is_programs()) {
-        println!("  {}: {}", clues::UNSYNCED, harmless(&lost));
+    for loss in shrunk.report.power_losses.iter().filter(|_| shrunk.plan.is_programs()) {
+        println!("  {}: {}", unsynced::LOST, harmless(&unsynced::sentence(&shrunk.plan, loss)));
     }
 }
 
 /// Where the remaining stalls are.
 fn show_stalls(program: &Program, shrunk: &Shrunk) {
-    let has_stalls =
-        shrunk.plan.faults.iter().any(|fault| matches!(fault.inject, sim::fault::Inject::Stall(_)));
-    let Some(run) = shrunk.report.stored.as_ref().filter(|_| has_stalls) else { return };
-    let history = run.history().unwrap_or_default();
-    let events = sim::history::read(&history).into_iter().flatten().map_while(Result::ok);
-    let stalls = crate::run::stalls::Stalls::of(&shrunk.plan, events);
-    if program.json() {
-        println!("{}", json!({"v": 1, "type": "stalls", "count": stalls.count, "last": stalls.last}));
-    } else {
-        let inspect = format!("{} inspect {}", program.call(), run.name());
-        stalls.lines(&shrunk.plan, &inspect).iter().for_each(|line| println!("  {line}"));
+    let (summary, happened) = (shrunk.report.summary(), Happened::default());
+    let found = stalls::analysis(&Subject {
+        stored: shrunk.report.stored.clone(),
+        call: program.call(),
+        wants_details: true,
+        ..Subject::new(&shrunk.plan, &summary, &happened)
+    });
+    if !program.json() {
+        analysis::lines(&found.details).iter().for_each(|line| println!("  {line}"));
+    } else if let Some(stalls) = found.fields.get(stalls::FIELD) {
+        println!("{}", json!({"v": 1, "type": "stalls", "count": stalls["count"], "last": stalls["last"]}));
     }
 }
 

@@ -20,7 +20,6 @@ use std::fs::File;
 use std::io::{self, BufWriter, Write as _};
 use std::path::Path;
 
-const UNSYNCED_FIX: &str = "usual fix: the power can fail before any sync ends, so confirm work only after that, and make it safe to repeat";
 /// Maximum number of laws in a failure's first line.
 const LAWS_MOST: usize = 4;
 
@@ -41,8 +40,8 @@ pub(crate) struct Failure {
     pub(crate) is_error: bool,
     /// Faults and changed settings of the first run, if its plan is at hand.
     pub(crate) cause: Vec<String>,
-    /// What a power loss took from its disks.
-    pub(crate) unsynced: Option<String>,
+    /// What the analyses of the first run say of its cause, a sentence each.
+    pub(crate) leads: Vec<String>,
     /// Number of runs.
     pub(crate) runs: u64,
     /// The first.
@@ -139,7 +138,9 @@ impl<'a> Batch<'a> {
         let mut seconds = 0.0;
         let again = |message: &str| {
             let command = self.started.command(&self.call, run, None);
-            Problem::new("violated", format!("{message}\nReproduce with: {command}\n"))
+            let leads = self.failures.iter().filter(|one| one.first == *run).flat_map(|one| &one.leads);
+            let leads = String::from_iter(leads.map(|lead| format!("{lead}\n")));
+            Problem::new("violated", format!("{message}\n{leads}Reproduce with: {command}\n"))
         };
         let outcome = match result {
             RunResult::Ended(summary) => {
@@ -273,12 +274,7 @@ impl<'a> Batch<'a> {
             let message = one.message.lines().skip(usize::from(one.laws.is_empty()));
             lines.extend(message.map(|line| format!("     {}", brief(line))));
             lines.extend(one.cause.iter().map(|cause| format!("     {cause}")));
-            lines.extend(
-                one.unsynced
-                    .iter()
-                    .flat_map(|cause| [cause, UNSYNCED_FIX])
-                    .map(|line| format!("     {line}")),
-            );
+            lines.extend(one.leads.iter().map(|lead| format!("     {lead}")));
             lines.extend(one.outage.map(|outage| format!("     outage: {outage}")));
             lines.extend(one.which().map(|seeds| format!("     {seeds}")));
             if one.cause.len() > 1 && !one.is_error {
@@ -365,7 +361,11 @@ impl<'a> Batch<'a> {
         }
         text.push_str("| scenario | law | seeds | what happened |\n|---|---|---|---|\n");
         for one in &self.failures {
-            let cells = [&one.target, &one.laws.join(", "), &one.runs.to_string(), &brief(&one.message)]
+            let what = one
+                .leads
+                .iter()
+                .fold(brief(&one.message), |text, lead| format!("{}. {lead}", text.trim_end_matches('.')));
+            let cells = [&one.target, &one.laws.join(", "), &one.runs.to_string(), &what]
                 .map(|cell| markdown::escaped(cell));
             let _ = writeln!(text, "| {} |", cells.join(" | "));
         }

@@ -1,5 +1,6 @@
 //! Results on GitHub: annotations and a job summary.
 
+use crate::run::analyses;
 use crate::run::ledger::Ledger;
 use crate::run::past::PastRun;
 use crate::run::reproduce;
@@ -107,12 +108,13 @@ pub fn summary(run: &PastRun, reproduce: &str) -> String {
     let ledger = Ledger::of_run(run);
     let _ = writeln!(
         text,
-        "\nRequests: {} sent, {} acknowledged, {} done, {} received, {} missing.\n\n{}",
+        "\nRequests: {} sent, {} acknowledged, {} done, {} received, {} missing.\n\n{}{}",
         ledger.submitted,
         ledger.acknowledged,
         ledger.done,
         ledger.received,
         ledger.missing.len(),
+        super::analysis::markdown(&analyses::of_stored(run)),
         render::markdown::block(reproduce)
     );
     text

@@ -1,5 +1,6 @@
 //! Drafts a bug report for the maintainers of a program.
 
+use crate::run::analyses;
 use crate::run::past::PastRun;
 use invariants::LAWS;
 use render::markdown::{self, code, escaped, prose};
@@ -45,6 +46,7 @@ pub(crate) fn with_description(run: &PastRun, paragraphs: &[String]) -> String {
         }
     }
     let _ = write!(text, "## What shows it\n\n{}", block(&broken.evidence.join("\n")));
+    text.push_str(&super::analysis::markdown(&analyses::of_stored(run)));
     let _ = write!(text, "The programs' last lines before:\n\n{}", block(&last_lines(run, broken.at_ns)));
     let _ = write!(
         text,

@@ -1,5 +1,6 @@
 //! JSON lines for runs.
 
+use crate::run::analyses;
 use crate::run::ledger::Ledger;
 use crate::run::measures::Latencies;
 use crate::run::past::PastRun;
@@ -49,11 +50,12 @@ pub(crate) fn outage(outage: Outage) -> Value {
     value
 }
 
-/// The same line for a stored run, with its ledger and latencies.
+/// The same line for a stored run, with its ledger, latencies and analyses.
 pub fn report(run: &PastRun) -> String {
     let mut line = finished(&run.capsule, Some(run.folder.join("plan.toml").display().to_string()));
     line["ledger"] = json!(Ledger::of_run(run));
     line["latency-ns"] = json!(Latencies::of(run));
     line["explanation"] = json!(run.explanation);
+    super::analysis::add_to(&mut line, &analyses::of_stored(run));
     format!("{line}\n")
 }

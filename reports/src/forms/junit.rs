@@ -3,6 +3,7 @@
 //! A case fails if its law is violated unexpectedly, and is skipped if the run didn't exercise the law. `recovers` also fails if
 //! nothing was served.
 
+use crate::run::analyses;
 use crate::run::past::PastRun;
 use invariants::{Verdict, all_laws, recovers};
 use render::junit::{self, Case, Outcome, Problem, Suite};
@@ -19,7 +20,8 @@ pub fn xml(run: &PastRun, reproduce: &str) -> String {
         run.plan.faults.iter().map(|fault| format!("fault: {}\n", describe::fault(fault))).collect();
     let mut suite = Suite::of(&run.title(), &cases);
     suite.counts.seconds = Duration::from_nanos(summary.wall_ns).as_secs_f64();
-    suite.output = format!("{faults}Reproduce with: {reproduce}\n");
+    let found = super::analysis::text(&analyses::of_stored(run));
+    suite.output = format!("{faults}{found}Reproduce with: {reproduce}\n");
     suite.properties = vec![
         ("seed", summary.seed.to_string()),
         ("digest", summary.digest.clone()),

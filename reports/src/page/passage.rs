@@ -4,6 +4,7 @@
 //! where no other message matches.
 
 use crate::run::past::PastRun;
+use crate::run::path::{End, Path, Step};
 use sim::history::{Event, Fact, Id, NodeIndex, Observer};
 use sim::plan::Plan;
 use sim::stack::Stack;
@@ -251,4 +252,14 @@ rate = "20/s"
         assert_eq!(next(&[request, sent(50_000, balancer, first, 300)]), None, "another request went on");
         assert_eq!(next(&[request, sent(50_000, balancer, client, 2_012)]), None, "that is an answer");
     }
+}
+
+/// The nodes that got a request to programs: its client's calls, and the same call from a proxy.
+pub(super) fn hops_of(path: &Path) -> Vec<Hop> {
+    let own = path.steps.iter().filter(|step| !step.is_background && !step.is_guess);
+    let is_request = |step: &&Step| own.clone().any(|first| first.depth == 0 && first.text == step.text);
+    let hop = |step: &Step| Hop { id: path.id, at_ns: step.at_ns, to: step.to, lost: step.end == End::Lost };
+    let mut hops: Vec<Hop> = own.clone().filter(is_request).map(hop).collect();
+    hops.sort_by_key(|hop| hop.at_ns);
+    hops
 }

@@ -2,9 +2,8 @@
 //! run, the ledger, the explanation, and what was left out.
 
 mod account;
-mod clues;
+mod analyses;
 mod headline;
-mod stalls;
 
 pub(super) use headline::headline;
 
@@ -12,12 +11,12 @@ use super::data::Data;
 use super::passage::{self, Hop};
 use super::sign::SIGNS;
 use super::story::Story;
-use super::{Page, calls, overview, picture};
-use crate::run::loss::Trail;
+use super::{Page, overview, picture};
+use crate::run::analysis::{Analysis, Subject, Topic};
 use crate::run::path::{self, Path};
 use crate::run::requests::brings_own_clients;
 use crate::run::words::{self, brief, moment};
-use crate::run::{cause, failures, likely};
+use crate::run::{cause, failures};
 #[cfg(not(hogwash_lean))]
 use crate::survive::diagram;
 use render::markup::Markup;
@@ -31,21 +30,36 @@ use std::fmt::Display;
 const STORIES_MOST: usize = 3;
 
 pub(super) fn write(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
-    markup.element("header", &[], |markup| header(page, data, markup));
+    let ids = requests(page, data);
+    let ways = ways(page, data, &ids);
+    let (hops, paths) = ways.as_ref().map_or((&[][..], &[][..]), |(hops, paths)| (hops, paths));
+    let subject = Subject { call: page.call.clone(), paths, ..Subject::of(page.run, &page.happened) };
+    let found = crate::run::analyses::of(&subject);
+    markup.element("header", &[], |markup| header(page, data, &found, markup));
     markup.element("main", &[], |markup| {
-        clues::write(page, data, markup);
+        analyses::sections(&found, Topic::Cause, markup);
+        analyses::sections(&found, Topic::Harm, markup);
         section("faults", "Faults and changes", markup, |markup| faults(page, data, markup));
-        stalls::write(page, markup);
+        analyses::sections(&found, Topic::Events, markup);
         if let Some(explanation) = &page.run.explanation {
             section("why", "Why it fails", markup, |markup| account::explained(explanation, markup));
         }
-        stories(page, data, markup);
+        stories(page, data, &ids, hops, markup);
+        if let Some(why) = ways.as_ref().err().filter(|_| !ids.is_empty()) {
+            markup.leaf(
+                "p",
+                &[("class", &"quiet")],
+                format!("Its calls across services are left out: {why}."),
+            );
+        }
+        analyses::sections(&found, Topic::Requests, markup);
         section("run", "The whole run, event by event", markup, |markup| whole_run(data, markup));
         section("laws", "What each law says", markup, |markup| account::laws(data, markup));
         section("ledger", "Ledger of requests", markup, |markup| account::ledger(data, markup));
         if !page.sharing.is_empty() {
             section("sharing", "P^N and the measured value", markup, |markup| account::sharing(page, markup));
         }
+        analyses::sections(&found, Topic::Setup, markup);
         section("left-out", "Not on this page", markup, |markup| left_out(page, data, markup));
         section("again", "To run it again", markup, |markup| again(page, markup));
     });
@@ -58,7 +72,7 @@ fn section(id: &str, title: &str, markup: &mut Markup, inside: impl FnOnce(&mut 
     });
 }
 
-fn header(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
+fn header(page: &Page<'_>, data: &Data<'_>, found: &[Analysis], markup: &mut Markup) {
     let broken = data.laws.iter().any(|law| !law.violations.is_empty());
     let all_held = data.laws.iter().all(|law| ["held", "not-exercised"].contains(&law.verdict));
     let held = all_held && data.nothing_served.is_none() && data.laws.iter().any(|law| law.verdict == "held");
@@ -75,7 +89,7 @@ fn header(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
     #[cfg(not(hogwash_lean))]
     page.findings.iter().enumerate().for_each(|(index, story)| diagram::section(markup, story, index > 0));
     overview::draw(page, data, markup);
-    causes(page, data, markup);
+    analyses::leads(found, markup);
     if let Some(outage) = page.run.capsule.outage.filter(|_| broken) {
         markup.leaf("p", &[("class", &"lead")], format!("An outage of {outage}."));
     }
@@ -109,21 +123,6 @@ fn header(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
     });
 }
 
-/// What the replicas had in common, the likely cause of the first violation, and the fate of the first lost message.
-fn causes(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
-    let plan = &page.run.plan;
-    let likely = data.broken.first().and_then(|root| likely::of(plan, &page.happened, root));
-    let likely = likely.map(|likely| ("Likely cause", likely.sentence(plan)));
-    let trail = data.messages.lost().next().map(|first| Trail::of(first, &page.happened.messages));
-    let trail = trail.map(|trail| ("The first loss", trail.sentence()));
-    for (name, sentence) in cause::shared(plan, &page.happened).into_iter().chain(likely).chain(trail) {
-        markup.element("p", &[("class", &"lead")], |markup| {
-            markup.leaf("strong", &[], format!("{name}: "));
-            markup.prose(&format!("{sentence}."));
-        });
-    }
-}
-
 fn command(label: &str, id: &str, command: &str, markup: &mut Markup) {
     markup.element("p", &[], |markup| {
         markup.leaf("span", &[], label);
@@ -141,14 +140,15 @@ fn faults(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
     for why in &page.why {
         markup.element("p", &[("class", &"why")], |markup| markup.prose(why));
     }
-    let versions = page.happened.versions(&page.run.plan);
-    if let Some(poison) = cause::poison(&page.run.plan, &page.happened) {
-        markup.element("p", &[], |markup| markup.prose(&format!("Poison: {poison}.")));
-    } else if data.faults.is_empty() && versions.is_empty() {
-        markup.leaf("p", &[], "Nothing: no fault was injected.");
-    }
-    for version in &versions {
-        markup.leaf("p", &[], format!("Pushed: {version}."));
+    let (plan, happened) = (&page.run.plan, &page.happened);
+    if data.faults.is_empty() {
+        let has_others = cause::poison(plan, happened).is_some() || !happened.versions(plan).is_empty();
+        let text = if has_others {
+            "Only what the top of this page names."
+        } else {
+            "Nothing: no fault was injected."
+        };
+        markup.leaf("p", &[], text);
     }
     markup.element("ol", &[("class", &"faults")], |markup| {
         for fault in &data.faults {
@@ -250,36 +250,21 @@ fn ways(page: &Page<'_>, data: &Data<'_>, ids: &[Id]) -> Result<(Vec<Hop>, Vec<P
     }
     let paths = path::paths(page.run, stack, ids);
     let paths = paths.map_err(|_| "the run couldn't be repeated, and `hogwash replay` says why")?;
-    Ok((paths.iter().flat_map(calls::hops).collect(), paths))
+    Ok((paths.iter().flat_map(passage::hops_of).collect(), paths))
 }
 
-fn stories(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
-    let ids = requests(page, data);
-    let ways = ways(page, data, &ids);
-    let (hops, paths) = ways.as_ref().map_or((&[][..], &[][..]), |(hops, paths)| (hops, paths));
-    for (index, id) in ids.into_iter().enumerate() {
+fn stories(page: &Page<'_>, data: &Data<'_>, ids: &[Id], hops: &[Hop], markup: &mut Markup) {
+    for (index, id) in ids.iter().copied().enumerate() {
         let hops: Vec<Hop> = hops.iter().filter(|hop| hop.id == id).copied().collect();
         let story = Story::of(page, data, (id, page.request == Some(id)), &hops);
-        let draw = |markup: &mut Markup| {
-            story.draw(page.run, markup);
-            paths.iter().filter(|path| path.id == id).for_each(|path| calls::draw(page.run, path, markup));
-        };
-        let attributes: [(&str, &dyn Display); 1] = [("class", &"story-box")];
-        markup.element("section", &attributes, |markup| {
+        markup.element("section", &[("class", &"story-box")], |markup| {
             if index == 0 {
                 markup.leaf("h2", &[], story.title());
-                draw(markup);
-                if let Err(why) = ways {
-                    markup.leaf(
-                        "p",
-                        &[("class", &"quiet")],
-                        format!("Its calls across services are left out: {why}."),
-                    );
-                }
+                story.draw(page.run, markup);
             } else {
                 markup.element("details", &[], |markup| {
                     markup.leaf("summary", &[], story.title());
-                    draw(markup);
+                    story.draw(page.run, markup);
                 });
             }
         });

@@ -1,5 +1,6 @@
 //! The cause that a run's replicas have in common: a pushed version, poison, or a fault of their domain.
 
+use super::analysis::{Analysis, Block, Subject, Topic};
 use super::happened::Happened;
 use scenarios::library;
 use sim::fault::Inject;
@@ -11,20 +12,35 @@ fn setting<'a>(plan: &'a Plan, name: &str) -> Option<&'a str> {
     plan.settings.get(name).map(String::as_str)
 }
 
-/// Each shared cause, as its name and a sentence.
-pub(crate) fn shared(plan: &Plan, happened: &Happened) -> Vec<(&'static str, String)> {
-    let is_bad = setting(plan, "push.content").is_some_and(|content| content != "good")
-        || setting(plan, "push.settings-invalid") == Some("true");
-    let push = happened.versions(plan).into_iter().next();
+pub(super) fn pushed(run: &Subject<'_>) -> Analysis {
+    let is_bad = setting(run.plan, "push.content").is_some_and(|content| content != "good")
+        || setting(run.plan, "push.settings-invalid") == Some("true");
+    let mut found =
+        Analysis::new("push", Topic::Events, if is_bad { "A bad config push" } else { "A config push" });
+    let versions = run.happened.versions(run.plan);
+    found.field("versions", &versions);
+    if let Some((first, others)) = versions.split_first() {
+        found.short_line("version", first, 1);
+        found.lead = Some(first.clone());
+        found.details.extend(others.iter().map(|version| Block::Text(format!("Then {version}."))));
+    }
+    found
+}
+
+pub(super) fn poisoned(run: &Subject<'_>) -> Analysis {
+    let mut found = Analysis::new("poison", Topic::Events, "Poison");
+    if let Some(text) = poison(run.plan, run.happened) {
+        found.short_line("poison", &text, 1);
+        found.lead = Some(text);
+    }
+    found
+}
+
+pub(super) fn power(run: &Subject<'_>) -> Analysis {
     // Programs fail for reasons of their own, so a fault is their cause only with evidence.
-    let power = happened.first_shared(plan, |inject| matches!(inject, Inject::PowerLoss(_)));
-    let power = power.filter(|_| !plan.is_programs());
-    let all = [
-        (if is_bad { "A bad config push" } else { "A config push" }, push),
-        ("Poison", poison(plan, happened)),
-        ("A shared power loss", power),
-    ];
-    all.into_iter().filter_map(|(name, sentence)| Some((name, sentence?))).collect()
+    let first = run.happened.first_shared(run.plan, |inject| matches!(inject, Inject::PowerLoss(_)));
+    let lead = first.filter(|_| !run.plan.is_programs());
+    Analysis { lead, ..Analysis::new("shared-power-loss", Topic::Events, "A shared power loss") }
 }
 
 /// The descriptions of a built-in scenario and its variant.

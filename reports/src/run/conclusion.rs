@@ -1,23 +1,21 @@
 //! Summarizes a run on one screen: verdict, violations, faults, and P^N compared with the measured value.
 
+use crate::run::analysis::{Analysis, Subject, Topic, VIOLATIONS_MOST};
 use crate::run::happened::Happened;
-use crate::run::loss::Trail;
 use crate::run::measures::Figures;
 use crate::run::sharing::Sharing;
 use crate::run::words::brief;
-use crate::run::{clues, exits, failures, likely};
+use crate::run::{damage, exits, failures};
 use invariants::tolerances::UNANSWERED_NS;
-use invariants::{Verdict, Violation, processes};
+use invariants::{Verdict, processes};
 use render::figures::rough;
 use render::terminal::Paint;
-use scenarios::damage::Damage;
 use scenarios::expectation::Judgement;
 use scenarios::minority::Minority;
 use scenarios::runner::{LawReport, RunReport};
 use scenarios::store::Broken;
 use scenarios::usual;
 use sim::duration_text::readable;
-use sim::plan::Plan;
 use sim::stack::Stack;
 use sim::text::counted;
 
@@ -25,22 +23,14 @@ use sim::text::counted;
 pub(crate) const COLUMNS: usize = 100;
 /// Column in which the text of a line begins.
 const INDENT: usize = 12;
-/// Maximum number of lines for the reason why a program ended.
-const REASON_LINES_MOST: usize = 3;
-/// Maximum number of lines for another violation, which may quote keys, values and errors.
+/// Maximum number of lines for a violation, which may quote keys, values and errors.
 const TEXT_LINES_MOST: usize = 2;
 /// Maximum lines of a violation that names each dependency of a cycle.
 const CYCLE_LINES_MOST: usize = 5;
-/// Maximum number of violations shown.
-const VIOLATIONS_MOST: usize = 3;
 /// Maximum number of undecided or untested laws that are shown with their reasons.
 const REASONS_MOST: usize = 2;
 /// Maximum number of lines for faults.
 const FAULT_LINES_MOST: usize = 4;
-/// Maximum number of power losses whose files are named.
-const POWER_LOSSES_MOST: usize = 2;
-/// Maximum number of reasons for exits that are quoted.
-const EXIT_REASONS_MOST: usize = 3;
 
 /// The verdict on a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -110,20 +100,19 @@ impl RunVerdict {
 /// The lines below the verdict. What doesn't fit is shown by `-v`, on the page and in JSON.
 pub(crate) fn lines(
     report: &RunReport,
-    happened: &Happened,
+    (run, analyses): (&Subject<'_>, &[Analysis]),
     sharing: &[Sharing],
     figures: Option<&Figures>,
     stack: &dyn Stack,
 ) -> Vec<String> {
-    let ranked = ranked(report, happened);
-    let mut lines = broken(report, happened, &ranked);
-    lines.extend(lost_messages(&report.plan, happened));
-    lines.extend(ended(report, happened, &ranked));
-    let is_explained = report.plan.is_programs() && !lines.is_empty();
-    lines.extend(done(report, happened, stack));
-    if is_explained {
-        lines.extend(explained(report, happened, ranked.first()));
-    }
+    let happened = run.happened;
+    let about = |topic: Topic| analyses.iter().filter(move |one| one.topic == topic).flat_map(summary);
+    let mut lines = broken(report, happened, &run.broken);
+    lines.extend(about(Topic::Harm));
+    lines.extend(faults(run));
+    lines.extend(about(Topic::Events));
+    lines.extend(settings(run, stack));
+    lines.extend(about(Topic::Cause));
     lines.extend(promised(sharing));
     lines.extend(figures.and_then(Figures::line).map(|text| line("requests", &text)));
     lines.extend(report.outage.map(|outage| line("outage", &outage.to_string())));
@@ -132,6 +121,7 @@ pub(crate) fn lines(
             format!("that includes those which waited over {}, and succeeded later", readable(UNANSWERED_NS));
         lines.push(line("", &text));
     }
+    lines.extend(about(Topic::Requests));
     if report.nothing_served.is_none() {
         lines.extend(names("held", &report.laws, |law| law.finding.verdict == Verdict::Held));
         lines.extend(remarks(&report.laws));
@@ -141,7 +131,13 @@ pub(crate) fn lines(
         lines.extend(open(&report.laws));
     }
     lines.extend(lesson(report, stack));
+    lines.extend(about(Topic::Setup));
     lines
+}
+
+/// The summary of `analysis`.
+pub(crate) fn summary(analysis: &Analysis) -> Vec<String> {
+    analysis.summary.iter().flat_map(|line| wrapped(line.label, &line.text, line.rows_most)).collect()
 }
 
 /// What a variant that is meant to fail shows.
@@ -176,24 +172,6 @@ fn minorities(all: &[Minority]) -> Vec<String> {
         format!("no built-in client stayed with {nodes} in a partition: stale answers may be missed")
     });
     asked.iter().chain(&others).flat_map(|text| lines_of("minority", text)).collect()
-}
-
-/// When `damage` was done, and in which faults of `plan`.
-fn dated(damage: &Damage, plan: &Plan) -> String {
-    let [from, to] = [damage.from_ns, damage.to_ns].map(readable);
-    let when = if from == to { format!("shows at {to}") } else { format!("done between {from} and {to}") };
-    let names = damage.faults.iter().filter_map(|index| Some(format!("`{}`", plan.faults.get(*index)?.name)));
-    format!("{when}, in or after {}:", any_fault(&Vec::from_iter(names)))
-}
-
-/// A dense run has dozens of faults in a few seconds, whose names would say nothing.
-fn any_fault(names: &[String]) -> String {
-    const NAMES_MOST: usize = 4;
-    if names.len() > NAMES_MOST {
-        format!("one of {} faults", names.len())
-    } else {
-        format!("the fault {}", names.join(" or "))
-    }
 }
 
 /// What else the laws that hold have seen.
@@ -258,29 +236,6 @@ fn wrapped(label: &str, text: &str, most: usize) -> Vec<String> {
     labels.zip(lines).map(|(label, text)| line(label, &text)).collect()
 }
 
-/// The violations, unexpected ones first. A process that ends is the cause of most others.
-pub(crate) fn ranked(report: &RunReport, happened: &Happened) -> Vec<Broken> {
-    let mut broken = Vec::from_iter(report.laws.iter().filter(|law| !law.finding.violations.is_empty()));
-    broken.sort_by_key(|law| {
-        (
-            law.judgement != Judgement::Unexpected,
-            law.finding.verdict != Verdict::Violated,
-            law.law.name != processes::LAW.name,
-        )
-    });
-    // The first violation of each law, then the second of each, and so on.
-    let mut violations: Vec<(usize, &LawReport, &Violation)> = Vec::new();
-    let programs = report.plan.is_programs();
-    for law in &broken {
-        let mut own = Vec::from_iter(&law.finding.violations);
-        // A lost request matters most, and shows last.
-        own.sort_by_key(|violation| programs || !violation.ids.iter().any(|id| happened.is_lost(id)));
-        violations.extend(own.into_iter().enumerate().map(|(rank, one)| (rank, *law, one)));
-    }
-    violations.sort_by_key(|(rank, ..)| *rank);
-    violations.into_iter().map(|(_, law, one)| Broken::of(law.law.name, one.clone())).collect()
-}
-
 /// The failures behind the `ranked` violations.
 fn broken(report: &RunReport, happened: &Happened, ranked: &[Broken]) -> Vec<String> {
     let is = |law: &str, judgement| {
@@ -293,7 +248,7 @@ fn broken(report: &RunReport, happened: &Happened, ranked: &[Broken]) -> Vec<Str
         let law = failure.root.invariant.as_str();
         let expected = if mixed && is(law, Judgement::Expected) { "as expected: " } else { "" };
         let most = match law {
-            name if name == processes::LAW.name => REASON_LINES_MOST,
+            name if name == processes::LAW.name => exits::REASON_ROWS_MOST,
             name if name == invariants::isolation::LAW.name => CYCLE_LINES_MOST,
             _ => TEXT_LINES_MOST,
         };
@@ -314,50 +269,9 @@ fn broken(report: &RunReport, happened: &Happened, ranked: &[Broken]) -> Vec<Str
     lines
 }
 
-/// How many messages are lost, and the trail of the first if replicas tell more than its violation.
-fn lost_messages(plan: &Plan, happened: &Happened) -> Vec<String> {
-    let messages = happened.confirmations(plan);
-    let Some((share, time)) = messages.share().zip(messages.time()) else { return Vec::new() };
-    let trail = messages.lost().next().map(|first| Trail::of(first, &happened.messages));
-    let trail =
-        trail.filter(|trail| !trail.sightings.is_empty()).map(|trail| lines_of("", &trail.sentence()));
-    [lines_of("lost", &format!("{share}{}, confirmed {time}", messages.place())), trail.unwrap_or_default()]
-        .concat()
-}
-
-/// Every exit of a program by itself, unless its violation says all.
-fn ended(report: &RunReport, happened: &Happened, ranked: &[Broken]) -> Vec<String> {
-    let shown = || ranked.iter().take(VIOLATIONS_MOST).filter(|one| one.invariant == processes::LAW.name);
-    let is_told = |exit: &processes::Exit| shown().any(|one| one.at_ns == exit.at_ns);
-    if matches!(exits::unordered(&report.plan, happened)[..], [only] if is_told(only)) {
-        return Vec::new();
-    }
-    let mut lines = Vec::new();
-    for (index, (who, first)) in exits::by_reason(&report.plan, happened).into_iter().enumerate() {
-        lines.extend(lines_of("exit", &who));
-        let why = first.why.iter().filter(|_| index < EXIT_REASONS_MOST && !is_told(first));
-        lines.extend(why.flat_map(|why| wrapped("", why, REASON_LINES_MOST)));
-    }
-    lines
-}
-
-/// What may explain the violation `root` of programs, or else their exits.
-fn explained(report: &RunReport, happened: &Happened, root: Option<&Broken>) -> Vec<String> {
-    let likely = root.and_then(|root| likely::of(&report.plan, happened, root));
-    let files = match &likely {
-        Some(likely) => clues::blamed_files(report, happened, likely),
-        None => clues::lost_files(report).collect(),
-    };
-    let cause = likely.map(|likely| ("cause", format!("most likely {}", likely.sentence(&report.plan))));
-    let files = files.into_iter().take(POWER_LOSSES_MOST).map(|text| ("unsynced", text));
-    let all = cause.into_iter().chain(files).chain(clues::quotes(report, happened, root));
-    all.flat_map(|(label, text)| wrapped(label, &text, TEXT_LINES_MOST)).collect()
-}
-
-/// Faults, pushed versions and changed settings.
-fn done(report: &RunReport, happened: &Happened, stack: &dyn Stack) -> Vec<String> {
-    let plan = &report.plan;
-    let damage = happened.damage(report);
+/// The faults, those that did the damage first.
+fn faults(run: &Subject<'_>) -> Vec<String> {
+    let (plan, happened, damage) = (run.plan, run.happened, damage::first(run));
     let faults = happened.faults_after(plan, damage.as_ref().map_or(&[], |damage| &damage.faults));
     let mut lines: Vec<String> = Vec::new();
     for (index, fault) in faults.iter().enumerate() {
@@ -369,8 +283,6 @@ fn done(report: &RunReport, happened: &Happened, stack: &dyn Stack) -> Vec<Strin
         }
         lines.extend(fault);
     }
-    lines.splice(0..0, damage.iter().flat_map(|damage| lines_of("damage", &dated(damage, plan))));
-    lines.extend(super::cause::poison(plan, happened).map(|text| line("poison", &text)));
     let never: Vec<&str> = happened.never(plan).iter().map(|fault| fault.name.as_str()).collect();
     if !never.is_empty() {
         lines.push(line("faults", &format!("never happened: {}", listed(&never))));
@@ -379,20 +291,14 @@ fn done(report: &RunReport, happened: &Happened, stack: &dyn Stack) -> Vec<Strin
     if !idle.is_empty() {
         lines.push(line("faults", &format!("without effect: {}", listed(&idle))));
     }
-    lines.extend(crate::run::unmodelled::lines(&happened.unmodelled(plan)));
-    lines.extend(happened.invalid_facts(plan).map(|text| line("ignored", &text)));
-    let killed = happened.killed(plan);
-    if !killed.is_empty() {
-        lines.extend(wrapped("killed", &killed.join(", "), TEXT_LINES_MOST));
-    }
-    lines.extend(happened.versions(plan).first().map(|text| line("version", text)));
-    let changed = usual::changed(plan, stack);
-    let changed: Vec<String> =
-        changed.iter().map(|changed| format!("{}={}", changed.name, changed.value)).collect();
-    if !changed.is_empty() {
-        lines.extend(wrapped("settings", &changed.join(" "), TEXT_LINES_MOST));
-    }
     lines
+}
+
+/// The changed settings.
+fn settings(run: &Subject<'_>, stack: &dyn Stack) -> Vec<String> {
+    let changed = usual::changed(run.plan, stack);
+    let changed = Vec::from_iter(changed.iter().map(|changed| format!("{}={}", changed.name, changed.value)));
+    if changed.is_empty() { Vec::new() } else { wrapped("settings", &changed.join(" "), TEXT_LINES_MOST) }
 }
 
 /// P^N and the measured value for the role with the largest difference.
@@ -452,13 +358,6 @@ pub(crate) fn pace(report: &RunReport) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn many_faults_that_may_have_done_damage_are_only_counted() {
-        let names = Vec::from_iter((0..29).map(|number| format!("`{number}`")));
-        assert_eq!(any_fault(&names[..2]), "the fault `0` or `1`");
-        assert_eq!(any_fault(&names), "one of 29 faults");
-    }
 
     #[test]
     fn no_line_is_wider_than_a_terminal() {

@@ -1,14 +1,12 @@
 //! What really happened in a run: faults that took effect, versions that nodes ran, and lost requests.
 
 use crate::run::loss::{self, Confirmations};
-use crate::run::unmodelled::Unmodelled;
 use invariants::outage::Outage;
+use invariants::processes::Exit;
 use review::harm;
 use scenarios::damage::{Damage, Timeline};
 use scenarios::describe;
-use scenarios::expectation::Judgement;
 use scenarios::minority::Minorities;
-use scenarios::runner::RunReport;
 use scenarios::store::Broken;
 use sim::fault::{Fault, Inject, Leaders, Member, WHERE_IT_HAPPENED};
 use sim::history::{Down, Event, Fact, Id, NodeIndex, Observer};
@@ -47,7 +45,7 @@ pub(crate) struct Happened {
     /// How often each node's process was aborted, or stopped as unhealthy.
     probed: BTreeMap<NodeIndex, u32>,
     /// System calls that hogwash can't answer, with their program and effect, and their callers.
-    unanswered: BTreeMap<[String; 3], BTreeSet<NodeIndex>>,
+    pub(crate) unanswered: BTreeMap<[String; 3], BTreeSet<NodeIndex>>,
     /// When poisonous requests were sent, and which.
     poison: Vec<(u64, String)>,
     /// The number of those that experiments have blamed.
@@ -213,16 +211,18 @@ impl Happened {
         Confirmations::of(plan, self.messages.iter().cloned())
     }
 
-    /// When the first damage was done, if programs had several faults.
-    pub(crate) fn damage(&self, report: &RunReport) -> Option<Damage> {
-        let is_unexpected = report.has(Judgement::Unexpected);
-        let laws = report.laws.iter().filter(|law| !is_unexpected || law.judgement == Judgement::Unexpected);
-        let broken = laws
-            .flat_map(|law| law.finding.violations.iter().map(|one| Broken::of(law.law.name, one.clone())));
-        let damages = broken.filter_map(|one| self.timeline.damage(&one, report.outage));
-        damages
-            .min_by_key(|damage| damage.to_ns)
-            .filter(|_| report.plan.is_programs() && self.faults.len() > 1)
+    /// Number of faults that took effect.
+    pub(crate) fn begun(&self) -> usize {
+        self.faults.len()
+    }
+
+    /// The exits of programs by themselves, in order.
+    pub(crate) fn unordered_exits(&self, plan: &Plan) -> Vec<&Exit> {
+        let programs = Vec::from_iter(sim::stack::program_roles(&plan.settings));
+        let is_program = |exit: &&Exit| {
+            plan.nodes.get(exit.node.0 as usize).is_some_and(|node| programs.contains(&node.role.as_str()))
+        };
+        self.exits.all().iter().filter(|exit| exit.why.is_some()).filter(is_program).collect()
     }
 
     /// Accepted requests that were never done.
@@ -310,22 +310,6 @@ impl Happened {
         let (node, why, count) = self.invalid.as_ref()?;
         let name = plan.nodes.get(node.0 as usize).map_or("?", |node| node.name.as_str());
         Some(format!("{}, first of {name}: {why}", counted(*count, "invalid fact")))
-    }
-
-    /// System calls that hogwash can't answer, each with what follows from that and the roles that need it.
-    pub(crate) fn unanswered(&self, plan: &Plan) -> Vec<String> {
-        self.unmodelled(plan).iter().map(Unmodelled::sentence).collect()
-    }
-
-    /// The same, in parts.
-    pub(crate) fn unmodelled(&self, plan: &Plan) -> Vec<Unmodelled> {
-        let one = |(parts, nodes): (&[String; 3], &BTreeSet<NodeIndex>)| {
-            let role = |node: &NodeIndex| plan.nodes.get(node.0 as usize).map(|node| node.role.clone());
-            let roles: BTreeSet<String> = nodes.iter().filter_map(role).collect();
-            let [call, program, effect] = parts.clone();
-            Unmodelled { call, program, effect, roles: Vec::from_iter(roles) }
-        };
-        self.unanswered.iter().map(one).collect()
     }
 
     /// Processes that a signal killed, apart from those that the nodes were started with, and programs that a probe killed.

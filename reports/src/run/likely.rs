@@ -1,9 +1,12 @@
 //! The fault that most likely caused a violation. That it was in the run is no evidence: the history must tie the damage to it.
 
+use super::analysis::{Analysis, Subject, Topic};
+use super::failures::{self, Failure};
 use super::happened::{Happened, Struck};
 use super::loss::Confirmations;
 use invariants::{delivery, linearizable, processes, store};
 use scenarios::store::Broken;
+use serde_json::json;
 use sim::duration_text::readable;
 use sim::history::{Down, NodeIndex};
 use sim::plan::Plan;
@@ -27,15 +30,41 @@ pub(crate) struct Likely {
 
 impl Likely {
     /// The faults and the evidence.
-    pub(crate) fn sentence(&self, plan: &Plan) -> String {
+    fn sentence(&self, plan: &Plan) -> String {
         let names =
             self.faults.iter().filter_map(|index| Some(format!("`{}`", plan.faults.get(*index)?.name)));
         format!("the fault {}, since {}", Vec::from_iter(names).join(" or "), self.evidence)
     }
 }
 
+pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
+    let mut found = Analysis::new("likely-cause", Topic::Cause, "Likely cause");
+    if let Some(sentence) = first(run).map(|likely| likely.sentence(run.plan)) {
+        found.short_line("cause", format!("most likely {sentence}"), 2);
+        found.lead = Some(sentence);
+    }
+    let entry = |one: Failure<'_>| {
+        let fingerprints =
+            Vec::from_iter([one.root].into_iter().chain(one.echoes).map(|one| &one.fingerprint));
+        let faults = of(run.plan, run.happened, one.root).map(|likely| likely.faults).unwrap_or_default();
+        let faults =
+            Vec::from_iter(faults.into_iter().filter_map(|index| Some(&run.plan.faults.get(index)?.name)));
+        json!({"violations": fingerprints, "likely-cause": faults})
+    };
+    if run.plan.is_programs() {
+        let all = failures::group(&run.broken, run.happened, true);
+        found.field("failures", Vec::from_iter(all.into_iter().map(entry)));
+    }
+    found
+}
+
+/// The likely cause of the worst violation.
+pub(super) fn first(run: &Subject<'_>) -> Option<Likely> {
+    of(run.plan, run.happened, run.broken.first()?)
+}
+
 /// The likely cause of `broken`, in a run of programs.
-pub(crate) fn of(plan: &Plan, happened: &Happened, broken: &Broken) -> Option<Likely> {
+fn of(plan: &Plan, happened: &Happened, broken: &Broken) -> Option<Likely> {
     let (law, messages) = (broken.invariant.as_str(), happened.confirmations(plan));
     if !plan.is_programs() {
         None

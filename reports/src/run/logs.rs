@@ -1,7 +1,6 @@
 //! The rare lines that servers logged while the damage was done. Frequent lines are mostly the echo of a fault, and one rare warning
 //! often names the cause.
 
-use super::exits;
 use super::happened::Happened;
 use invariants::logs::{Repeated, Severity, without_colours};
 use invariants::outage::Outage;
@@ -42,7 +41,7 @@ pub(crate) struct Rare {
 fn time(plan: &Plan, happened: &Happened, root: Option<&Broken>, outage: Option<Outage>) -> Option<[u64; 2]> {
     let (first_ns, _) = happened.span()?;
     let Some(root) = root else {
-        return exits::unordered(plan, happened).first().map(|exit| [first_ns, exit.at_ns]);
+        return happened.unordered_exits(plan).first().map(|exit| [first_ns, exit.at_ns]);
     };
     let Some(damage) = happened.dated(root, outage) else { return Some([first_ns, root.at_ns + LATER_NS]) };
     let begun = happened.struck().filter(|fault| damage.faults.contains(&fault.index));

@@ -1,20 +1,28 @@
 //! Says which version of each known product ran, and which options hogwash added.
 
-use super::conclusion::lines_of;
+use super::analysis::{Analysis, Subject, Topic};
 use programs::Software;
 use serde_json::{Value, json};
 
-/// The lines of a summary. Roles that run the same share theirs.
-pub(crate) fn lines(all: &[Software]) -> Vec<String> {
-    let mut lines = Vec::new();
+/// Only for a run that has just been made: the host may have had other versions for a stored one.
+pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
+    of(&run.stack.map(|stack| programs::software(run.plan, stack)).unwrap_or_default())
+}
+
+/// Roles that run the same share their lines.
+pub(crate) fn of(all: &[Software]) -> Analysis {
+    let mut found = Analysis::new("software", Topic::Setup, "Software");
     for (text, roles) in grouped(all.iter().map(|one| (origin(one), one))) {
-        lines.extend(lines_of("software", &format!("{roles}: {text}")));
+        found.line("software", format!("{roles}: {text}"));
     }
     let added = all.iter().filter(|one| !one.added.is_empty()).map(|one| (one.added.join(", "), one));
     for (text, roles) in grouped(added) {
-        lines.extend(lines_of("added", &format!("to {roles}: {text}")));
+        found.line("added", format!("to {roles}: {text}"));
     }
-    lines
+    if !all.is_empty() {
+        found.field("software", json(all));
+    }
+    found
 }
 
 /// The same for a JSON line.

@@ -2,13 +2,14 @@
 //!
 //! A history has the offsets of machine code. Lines come from binutils' `addr2line`, if the host has that and the file.
 
+use super::analysis::{Analysis, Block, Row, Subject, Topic};
 use serde::Serialize;
 use sim::duration_text::{self, readable};
 use sim::fault::Inject;
 use sim::fault::stalls::{Frame, Pick};
 use sim::history::{Event, Fact};
 use sim::plan::Plan;
-use sim::text::{harmless, quoted};
+use sim::text::quoted;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -23,31 +24,46 @@ const NAME_CHARS_MAX: usize = 120;
 /// A stall.
 #[derive(Clone, Debug, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) struct Stall {
-    pub(crate) at_ns: u64,
-    pub(crate) length_ns: u64,
-    pub(crate) node: String,
-    pub(crate) process: u32,
-    pub(crate) thread: u32,
-    pub(crate) name: String,
-    pub(crate) moment: String,
+struct Stall {
+    at_ns: u64,
+    length_ns: u64,
+    node: String,
+    process: u32,
+    thread: u32,
+    name: String,
+    moment: String,
     /// The innermost first.
-    pub(crate) frames: Vec<String>,
+    frames: Vec<String>,
     /// The threads that ran meanwhile, and a sentence for each.
-    pub(crate) threads: Vec<u32>,
-    pub(crate) others: Vec<String>,
+    threads: Vec<u32>,
+    others: Vec<String>,
 }
 
 /// The last stalls of a run.
 #[derive(Clone, Debug, Default, Serialize)]
-pub(crate) struct Stalls {
+struct Stalls {
     /// The number of all.
-    pub(crate) count: usize,
-    pub(crate) last: Vec<Stall>,
+    count: usize,
+    last: Vec<Stall>,
+}
+
+/// The field with the number of stalls, and the last ones.
+pub(crate) const FIELD: &str = "stalls";
+
+/// Only details, since finding the lines of a stack takes long.
+pub(crate) fn analysis(run: &Subject<'_>) -> Analysis {
+    let mut found = Analysis::new("stalls", Topic::Events, "Stalled threads");
+    let has_stalls = run.plan.faults.iter().any(|fault| matches!(fault.inject, Inject::Stall(_)));
+    if let Some(stored) = run.stored.as_ref().filter(|_| has_stalls && run.wants_details) {
+        let stalls = Stalls::of(run.plan, run.events().into_iter());
+        found.details = stalls.blocks(run.plan, &format!("{} inspect {}", run.call, stored.name()));
+        found.field(FIELD, stalls);
+    }
+    found
 }
 
 impl Stalls {
-    pub(crate) fn of(plan: &Plan, events: impl Iterator<Item = Event>) -> Self {
+    fn of(plan: &Plan, events: impl Iterator<Item = Event>) -> Self {
         let mut all: Vec<(Event, [String; 2])> = Vec::new();
         for event in events {
             match event.fact {
@@ -96,41 +112,52 @@ impl Stalls {
         }
     }
 
-    /// The text for a terminal. `inspect` is the command that looks into the run.
-    pub(crate) fn lines(&self, plan: &Plan, inspect: &str) -> Vec<String> {
-        let mut lines = Vec::new();
+    /// `inspect` is the command that looks into the run.
+    fn blocks(&self, plan: &Plan, inspect: &str) -> Vec<Block> {
+        let mut blocks = Vec::new();
         if self.count > self.last.len() {
-            lines.push(format!("the last {} of {} stalls:", self.last.len(), self.count));
+            let (shown, all) = (self.last.len(), self.count);
+            blocks.push(Block::Text(format!(
+                "These are the last {shown} of {all} stalls. `shrink` finds those that matter."
+            )));
         }
         for stall in &self.last {
-            lines.push(format!("stall at {}: {}", readable(stall.at_ns), stall.sentence()));
-            lines.extend(
-                (0..).zip(&stall.frames).map(|(index, frame)| {
-                    format!("    {} {frame}", if index == 0 { "in  " } else { "from" })
-                }),
-            );
-            lines.extend(stall.others.iter().map(|other| format!("  meanwhile, {other}")));
+            blocks.push(Block::Heading(format!("stall at {}: {}", readable(stall.at_ns), stall.sentence())));
+            blocks.push(stall.lanes());
+            let frame = |(index, frame)| format!("{} {frame}", if index == 0 { "in  " } else { "from" });
+            blocks.push(Block::Code(stall.frames.iter().enumerate().map(frame).collect()));
+            blocks.extend(stall.others.iter().map(|other| Block::Text(format!("meanwhile, {other}"))));
             if stall.others.is_empty() {
-                lines.push(format!("  meanwhile, no other thread of {} runs", stall.node));
+                blocks.push(Block::Text(format!("meanwhile, no other thread of {} runs", stall.node)));
             }
-            lines.push(format!("  stop there: {inspect} {}", stall.gdb_flags()));
+            blocks.push(Block::Text(format!("stop there: {inspect} {}", stall.gdb_flags())));
         }
         let has_none = |inject: &Inject| matches!(inject, Inject::Stall(stall) if Pick::list(&stall.only).is_some_and(|all| all.is_empty()));
         if plan.faults.iter().any(|fault| has_none(&fault.inject)) {
-            lines.push("no stall is needed, only the fault's probes or traps: if the program checks its own code, give the fault `atomics = false`".to_owned());
+            blocks.push(Block::Text("no stall is needed, only the fault's probes or traps: if the program checks its own code, give the fault `atomics = false`".to_owned()));
         }
-        lines.iter().map(|line| harmless(line)).collect()
+        blocks
     }
 }
 
 impl Stall {
-    pub(crate) fn sentence(&self) -> String {
+    fn sentence(&self) -> String {
         let Self { node, thread, name, moment, .. } = self;
         format!("thread {thread} ({name}) of {node} is held for {} {moment}", readable(self.length_ns))
     }
 
+    /// A lane for the held thread, which has a gap, and one for each thread that runs in that gap.
+    fn lanes(&self) -> Block {
+        let (from_ns, to_ns, margin_ns) = (self.at_ns, self.at_ns + self.length_ns, self.length_ns / 3);
+        let lane = |thread: u32, spans_ns| Row { spans_ns, ..Row::of([format!("thread {thread}")]) };
+        let held =
+            lane(self.thread, vec![[from_ns.saturating_sub(margin_ns), from_ns], [to_ns, to_ns + margin_ns]]);
+        let others = self.threads.iter().map(|thread| lane(*thread, vec![[from_ns, to_ns]]));
+        Block::Lanes(std::iter::once(held).chain(others).collect())
+    }
+
     /// The flags of `inspect` that attach gdb while the thread is held.
-    pub(crate) fn gdb_flags(&self) -> String {
+    fn gdb_flags(&self) -> String {
         format!(
             "--at {} --node {} --process {} --gdb",
             duration_text::format(self.at_ns),

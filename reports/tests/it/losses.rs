@@ -159,8 +159,18 @@ fn a_power_loss_is_blamed_for_the_writes_that_it_took() {
     let scenario = "duration = '4s'\ndrain = '5s'\nworkload.client = 'redis'
         nodes.redis = { run = 'redis-server --appendonly yes --appendfsync no --protected-mode no', ready = 6379 }
         fault = [{ at = '2s', for = '100ms', inject.power-loss = { role = 'redis' } }]";
-    let text = Folder::new(scenario, "").says("fuzz x.toml --seeds 1 --jobs 1");
-    has(&text, &["likely cause: the fault `power-loss-1`, since a write was there at", "appendonly"]);
+    let folder = Folder::new(scenario, "");
+    let text = folder.says("fuzz x.toml --seeds 1 --jobs 1 --junit junit.xml");
+    // Every output has the same analyses.
+    let mut outputs =
+        vec![folder.page(), std::fs::read_to_string(folder.0.path().join("junit.xml")).unwrap()];
+    outputs.extend(
+        ["junit", "json", "issue"].map(|format| folder.says(&format!("report latest --format {format}"))),
+    );
+    for output in outputs.into_iter().chain([folder.json().to_string()]) {
+        has(&output, &["Likely cause", "since a write was there at", "Unsynced data", "appendonly.aof"]);
+    }
+    has(&text, &["Likely cause: the fault `power-loss-1`, since a write was there at", "appendonly"]);
 }
 
 /// A model-made client's facts: message 0.2 is confirmed and read, and after a crash its position has another.

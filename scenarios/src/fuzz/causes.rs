@@ -329,6 +329,7 @@ mod tests {
             violations: broken.iter().map(of).collect(),
             nothing_served: None,
             outage: None,
+            power_losses: Vec::new(),
             untested: Vec::new(),
             provenance: Provenance::here(),
             programs: BTreeMap::new(),

@@ -1,17 +1,16 @@
 //! The failures of a batch: their causes, commands and pages.
 
 use crate::forms::batch::{self, Failure};
-use crate::forms::github;
+use crate::forms::{analysis, github};
 use crate::page::{EVENTS_MOST, Page};
 use crate::program::Program;
+use crate::run::analyses;
+use crate::run::analysis::{Subject, Topic};
 use crate::run::happened::Happened;
 use crate::run::past::PastRun;
 use crate::run::reproduce::{self, Started};
 use crate::run::words::brief;
-use crate::run::{clues, likely};
-use scenarios::runner::{self, Options, Until};
 use scenarios::{describe, fuzz, replay, usual};
-use sim::fault::Inject;
 use sim::plan::Plan;
 use sim::stack::Stack;
 use std::path::Path;
@@ -39,10 +38,11 @@ pub(super) fn failure(program: &Program, one: &fuzz::Failure, started: &Started,
             Some(strike) => strike.faults.clone(),
             None => run.as_ref().map(|run| cause(&run.plan, program.stack.as_ref())).unwrap_or_default(),
         },
-        unsynced: plan
+        leads: plan
             .zip(one.broken.first())
             .filter(|_| with_page)
-            .and_then(|(plan, (root, _))| unsynced(program, plan, &root.fingerprint)),
+            .and_then(|(plan, (root, _))| leads(program, plan, &root.fingerprint))
+            .unwrap_or_default(),
         is_error: one.is_error,
         first: one.first.clone(),
         runs: one.runs,
@@ -68,29 +68,15 @@ fn cause(plan: &Plan, stack: &dyn Stack) -> Vec<String> {
     cause.iter().map(|cause| brief(cause)).collect()
 }
 
-/// What a power loss took from programs, if the history ties the violation `root` to it. A stored run lacks the files, so a short one
-/// is made again.
-fn unsynced(program: &Program, stored: &str, root: &str) -> Option<String> {
+/// What the analyses say of the cause of the violation `root`, if the `stored` run is short.
+fn leads(program: &Program, stored: &str, root: &str) -> Option<Vec<String>> {
     let run = PastRun::find(stored, &program.store(), program.stack.as_ref()).ok()?;
-    let (plan, summary) = (&run.plan, &run.capsule);
-    (plan.is_programs() && summary.events <= EVENTS_MOST).then_some(())?;
-    let broken = summary.violations.iter().find(|broken| broken.fingerprint == root)?;
+    (run.capsule.events <= EVENTS_MOST).then_some(())?;
     let happened = Happened::of(run.events());
-    let likely = likely::of(plan, &happened, broken)?;
-    likely
-        .faults
-        .iter()
-        .all(|index| matches!(plan.faults[*index].inject, Inject::PowerLoss(_)))
-        .then_some(())?;
-    let options = Options { until: Until::Broken(&broken.invariant), ..Options::default() };
-    let report = runner::run(plan, &program.stack, options).ok()?;
-    let files = Some(clues::blamed_files(&report, &happened, &likely)).filter(|files| !files.is_empty())?;
-    Some(format!(
-        "likely cause: {}. Data is {}: {}",
-        likely.sentence(plan),
-        clues::UNSYNCED,
-        files.join("; ")
-    ))
+    let mut subject = Subject { wants_details: false, ..Subject::of(&run, &happened) };
+    subject.broken.sort_by_key(|broken| broken.fingerprint != root);
+    let all = analyses::of(&subject);
+    Some(all.iter().filter(|one| one.topic == Topic::Cause).filter_map(analysis::lead).collect())
 }
 
 /// Writes the page of the run of a plan, beside it.

@@ -72,9 +72,11 @@ pub(super) fn review(
     let mut servers = Servers::of(&scenario, stack, &inputs, feeds)?;
     set_seeds(arguments, &mut servers.review, true);
     let plan = servers.calm_plan(stack)?;
-    reviewed.notes =
-        [inputs.records.warnings.clone(), crate::run::software::lines(&programs::software(&plan, stack))]
-            .concat();
+    reviewed.notes = [
+        inputs.records.warnings.clone(),
+        crate::run::conclusion::summary(&crate::run::software::of(&programs::software(&plan, stack))),
+    ]
+    .concat();
     reviewed.notes.iter().for_each(|note| say(program, &harmless(note)));
     let stop = interrupt::flag("current runs will be finished; the same command continues from there")?;
     say(program, "starting the cluster without any event …");

@@ -2,7 +2,6 @@
 
 use super::super::Page;
 use super::super::data::Data;
-use crate::run::exits;
 use crate::run::words::{brief, loss, one_line};
 use invariants::recovers;
 use sim::text::{counted, length};
@@ -29,7 +28,7 @@ pub(in crate::page) fn headline(page: &Page<'_>, data: &Data<'_>) -> String {
         1 => "The only exercised law held".to_owned(),
         held => format!("All {held} exercised laws held"),
     };
-    match exits::unordered(&page.run.plan, &page.happened)[..] {
+    match page.happened.unordered_exits(&page.run.plan)[..] {
         [] => verdict,
         [first, ref others @ ..] => {
             let is_alone = others.iter().all(|exit| exit.node == first.node);

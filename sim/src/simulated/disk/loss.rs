@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 const FILES_MOST: usize = 16;
 
 /// What a power loss took. It is no part of the history.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[serde(rename_all = "kebab-case")]
 pub struct PowerLoss {
     /// When it happened, in nanoseconds.
     pub at_ns: u64,
@@ -19,7 +20,7 @@ pub struct PowerLoss {
 }
 
 /// A file that a power loss has changed.
-#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct LostFile {
     /// Its path before the power loss.

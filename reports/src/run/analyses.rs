@@ -1,0 +1,37 @@
+//! The list of a run's analyses.
+
+use super::analysis::{Analysis, Subject};
+use super::happened::Happened;
+use super::past::PastRun;
+use super::{
+    calls, cause, clues, damage, exits, likely, lost, software, stalls, troubles, unmodelled, unsynced,
+};
+
+/// Within a topic, they are shown in this order.
+const ALL: &[fn(&Subject<'_>) -> Analysis] = &[
+    lost::analysis,
+    exits::analysis,
+    damage::analysis,
+    cause::poisoned,
+    unmodelled::analysis,
+    troubles::ignored,
+    troubles::killed,
+    cause::pushed,
+    cause::power,
+    stalls::analysis,
+    likely::analysis,
+    unsynced::analysis,
+    clues::analysis,
+    calls::analysis,
+    software::analysis,
+];
+
+/// All analyses of `subject`, including those that have found nothing.
+pub(crate) fn of(subject: &Subject<'_>) -> Vec<Analysis> {
+    ALL.iter().map(|analyse| analyse(subject)).collect()
+}
+
+/// The same for a stored run.
+pub(crate) fn of_stored(run: &PastRun) -> Vec<Analysis> {
+    of(&Subject::of(run, &Happened::of(run.events())))
+}

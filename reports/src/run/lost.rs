@@ -1,0 +1,25 @@
+//! How many confirmed messages are lost, and the trail of the first.
+
+use super::analysis::{Analysis, Subject, Topic};
+use super::loss::Trail;
+
+pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
+    let mut found = Analysis::new("first-loss", Topic::Harm, "The first loss");
+    let messages = run.happened.confirmations(run.plan);
+    if run.plan.is_programs() {
+        found.field("confirmed-messages", messages.all.len());
+        found.field("lost-messages", messages.lost().count());
+    }
+    let (Some(share), Some(time), Some(first)) = (messages.share(), messages.time(), messages.lost().next())
+    else {
+        return found;
+    };
+    found.line("lost", format!("{share}{}, confirmed {time}", messages.place()));
+    let trail = Trail::of(first, &run.happened.messages);
+    // Otherwise its violation tells as much.
+    if !trail.sightings.is_empty() {
+        found.line("", trail.sentence());
+    }
+    found.lead = Some(trail.sentence());
+    found
+}
