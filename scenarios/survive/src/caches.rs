@@ -171,7 +171,7 @@ impl Connection {
                 Message::Reply(reply) => {
                     self.reads.remove(&reply.call).iter().for_each(|call| commands.reply(call, &reply))
                 }
-                Message::Call(_) | Message::Undecodable(_) => commands.is_more = true,
+                Message::Call(_) | Message::Event(_) | Message::Undecodable(_) => commands.is_more = true,
             }
         }
     }

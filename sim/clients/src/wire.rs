@@ -85,6 +85,14 @@ impl Wire {
         Err(too_long())
     }
 
+    /// The next bytes, however many.
+    pub(super) async fn some(&mut self) -> io::Result<Vec<u8>> {
+        if self.received.is_empty() {
+            self.more().await?;
+        }
+        Ok(std::mem::take(&mut self.received))
+    }
+
     /// Takes back `bytes` that a reader didn't need.
     pub(super) fn put_back(&mut self, bytes: &[u8]) {
         self.received = [bytes, &self.received].concat();

@@ -1,37 +1,51 @@
 //! AMQP 0-9-1.
 
+mod messages;
+mod properties;
+mod publishing;
+
+pub(crate) use publishing::publishing;
+
+use crate::broker::{self, Destination, Outcome};
+use crate::context::remember;
 use crate::input::{Fields, Input, append};
 use crate::text::{MAX_TEXT, lossy};
 use crate::{Call, Protocol, Reply, Side, Verb, pattern};
-use crate::{Codec, MALFORMED, MAX_PENDING, Output, Step, TOO_LONG, opens_with};
+use crate::{Codec, MALFORMED, MAX_KEPT, MAX_PENDING, Output, Step, TOO_LONG, Unacknowledged, opens_with};
+use messages::{Messages, Mode};
+use properties::Properties;
 use std::collections::BTreeMap;
 
 const HEADER: &[u8] = b"AMQP\0\0\x09\x01";
 const CONNECTION: u64 = 10;
 const CHANNEL: u64 = 20;
+const QUEUE: u64 = 50;
 const BASIC: u64 = 60;
 const CONFIRM: u64 = 85;
 const TX: u64 = 90;
 
 const MAX_CHANNELS: usize = 2048;
-/// Most deliveries that a channel remembers for their acknowledgements, and the bytes kept of each.
-const MAX_UNACKED: usize = 1024;
-const UNACKED_TEXT: usize = 1024;
 
-#[derive(Clone, Copy)]
 enum Purpose {
-    Publish,
-    Deliver { tag: u64 },
-    Get { tag: u64 },
-    Return,
+    Publish {
+        is_mandatory: bool,
+    },
+    /// Without a consumer, it answers a get.
+    Deliver {
+        consumer: Option<String>,
+        tag: u64,
+        is_redelivery: bool,
+    },
+    Return {
+        reason: String,
+    },
 }
 
 /// A message whose header and body frames are arriving.
 struct Content {
     purpose: Purpose,
-    route: String,
-    id: Option<String>,
-    headers: String,
+    route: Destination,
+    properties: Properties,
     body: Vec<u8>,
     left: u64,
 }
@@ -49,7 +63,8 @@ struct Channel {
     unconfirmed: BTreeMap<u64, u64>,
     /// A get, commit or rollback that waits for its answer.
     waiting: Option<u64>,
-    unacked: BTreeMap<u64, Call>,
+    unacked: Unacknowledged<u64>,
+    messages: Messages,
 }
 
 #[derive(Default)]
@@ -87,7 +102,7 @@ impl Amqp {
         if !matches!(kind, 1..=3 | 8) {
             return Err(MALFORMED);
         }
-        let mut fields = Fields(&input.frame(size + 8, 7 + size.min(8 * MAX_TEXT))?[7..]);
+        let mut fields = Fields(&input.frame(size + 8, 7 + size.min(MAX_KEPT))?[7..]);
         if self.channels.len() > MAX_CHANNELS {
             return Err(TOO_LONG);
         }
@@ -100,11 +115,12 @@ impl Amqp {
                 let error = format!("{} {}", fields.big_endian(2)?, lossy(fields.counted(1)?));
                 let numbers = if method.0 == CHANNEL { number..=number } else { 0..=u16::MAX };
                 for (_, channel) in self.channels.range_mut(numbers) {
-                    let Channel { unconfirmed, waiting, .. } = std::mem::take(channel);
+                    let Channel { unconfirmed, waiting, messages, .. } = std::mem::take(channel);
                     unconfirmed
                         .into_values()
                         .chain(waiting)
                         .for_each(|call| out.reply(Reply::error(call, error.clone())));
+                    messages.close(&error, out);
                 }
             }
             (_, (CHANNEL, 10 | 41)) => drop(self.channels.remove(&number)),
@@ -119,38 +135,61 @@ impl Channel {
     fn client_method(&mut self, method: (u64, u64), mut fields: Fields<'_>, out: &mut Output) -> Step {
         let plain = |verb, action| Call::new(Protocol::Amqp, verb, action, String::new(), String::new());
         match method {
+            (QUEUE, 10) => {
+                let (_, queue, _) = (fields.bytes(2)?, lossy(fields.counted(1)?), fields.byte()?);
+                if properties::has_argument(Fields(fields.counted(4)?), "x-dead-letter-exchange") {
+                    remember(&mut out.context.shared().dead_lettering, queue, ());
+                }
+            }
+            (BASIC, 20) => {
+                let (_, queue, tag) =
+                    (fields.bytes(2)?, lossy(fields.counted(1)?), lossy(fields.counted(1)?));
+                let source = messages::Source { queue, is_automatic: fields.byte()? & 2 != 0 };
+                remember(&mut self.messages.consumers, tag, source);
+            }
             (BASIC, 40) => {
-                fields.bytes(2)?;
-                self.sending = Some(Content::new(Purpose::Publish, &mut fields)?);
+                let (_, route) = (fields.bytes(2)?, route(&mut fields)?);
+                self.sending =
+                    Some(Content::new(Purpose::Publish { is_mandatory: fields.byte()? & 1 == 1 }, route));
             }
             (BASIC, 70) => {
                 fields.bytes(2)?;
                 let queue = lossy(fields.counted(1)?);
                 // Without acknowledgement, the message is gone at once.
-                let verb = if fields.byte()? & 1 == 1 { Verb::Write } else { Verb::Read };
+                let is_automatic = fields.byte()? & 1 == 1;
+                let verb = if is_automatic { Verb::Write } else { Verb::Read };
+                self.messages.asked = messages::Source { queue: queue.clone(), is_automatic };
                 self.waiting = Some(out.call(Call::new(Protocol::Amqp, verb, "get", pattern(&queue), queue)));
             }
             (BASIC, kind @ (80 | 90 | 120)) => {
-                let (tag, is_multiple) = (fields.big_endian(8)?, fields.byte()? & 1 == 1 && kind != 90);
-                let mut deliveries = settle(&mut self.unacked, tag, is_multiple);
-                if deliveries.is_empty() {
-                    deliveries.push(plain(Verb::Read, ""));
-                }
-                for Call { object, text, key, .. } in deliveries {
-                    let call = Call::new(
-                        Protocol::Amqp,
-                        Verb::Write,
-                        if kind == 80 { "ack" } else { "nack" },
-                        object,
-                        text,
+                let (tag, bits) = (fields.big_endian(8)?, fields.byte()?);
+                let outcome = match (kind, bits & 1, bits & 2) {
+                    (80, ..) => Outcome::Acknowledged,
+                    (90, 1, _) | (120, _, 2) => Outcome::Requeued,
+                    _ => Outcome::Rejected,
+                };
+                let is_multiple = bits & 1 == 1 && kind != 90;
+                let known = settle(&mut self.unacked.0, tag, is_multiple);
+                let unknown = known.is_empty().then_some(None);
+                for delivery in known.into_iter().map(|(_, call)| Some(call)).chain(unknown) {
+                    out.call(
+                        Call::settling(Protocol::Amqp, kind == 80, delivery).within(self.is_transactional),
                     );
-                    out.call(Call { key, ..call }.within(self.is_transactional));
                 }
+                self.messages.settle((tag, is_multiple), outcome, self.is_transactional, out);
             }
+            (BASIC, 100 | 110) => self.messages.settle((0, true), Outcome::Requeued, false, out),
             (CONFIRM, 10) => self.published = self.published.or(Some(0)),
             (TX, 10) => self.is_transactional = true,
-            (TX, 20) => self.waiting = Some(out.call(plain(Verb::Commit, "commit"))),
-            (TX, 30) => self.waiting = Some(out.call(plain(Verb::Rollback, "rollback"))),
+            (TX, kind @ (20 | 30)) => {
+                let call = if kind == 20 {
+                    plain(Verb::Commit, "commit")
+                } else {
+                    plain(Verb::Rollback, "rollback")
+                };
+                self.waiting = Some(out.call(call));
+                self.messages.asks_to_end(kind == 20);
+            }
             _ => {}
         }
         Ok(())
@@ -158,34 +197,39 @@ impl Channel {
 
     fn server_method(&mut self, method: (u64, u64), mut fields: Fields<'_>, out: &mut Output) -> Step {
         match method {
+            (BASIC, 21) => {
+                if let Some(source) = self.messages.consumers.remove("") {
+                    self.messages.consumers.insert(lossy(fields.counted(1)?), source);
+                }
+            }
             (BASIC, 50) => {
-                fields.bytes(2)?;
-                fields.counted(1)?;
-                self.receiving = Some(Content::new(Purpose::Return, &mut fields)?);
+                let reason = format!("{} {}", fields.big_endian(2)?, lossy(fields.counted(1)?));
+                self.receiving = Some(Content::new(Purpose::Return { reason }, route(&mut fields)?));
             }
             (BASIC, kind @ (60 | 71)) => {
-                if kind == 60 {
-                    fields.counted(1)?;
-                }
-                let tag = fields.big_endian(8)?;
-                fields.byte()?;
-                let purpose = if kind == 60 { Purpose::Deliver { tag } } else { Purpose::Get { tag } };
-                self.receiving = Some(Content::new(purpose, &mut fields)?);
+                let consumer = if kind == 60 { Some(lossy(fields.counted(1)?)) } else { None };
+                let (tag, is_redelivery) = (fields.big_endian(8)?, fields.byte()? & 1 == 1);
+                let purpose = Purpose::Deliver { consumer, tag, is_redelivery };
+                self.receiving = Some(Content::new(purpose, route(&mut fields)?));
             }
             (BASIC, 72) | (TX, 21 | 31) => {
                 if let Some(call) = self.waiting.take() {
                     out.reply(Reply::ok(call, method.0 == BASIC, String::new()));
                 }
+                if method.0 == TX {
+                    self.messages.end(if method.1 == 21 { Ok(()) } else { Err("rolled back") }, out);
+                }
             }
             (BASIC, kind @ (80 | 120)) => {
                 let (tag, is_multiple) = (fields.big_endian(8)?, fields.byte()? & 1 == 1);
                 let is_empty = std::mem::take(&mut self.was_returned) && !is_multiple;
-                for call in settle(&mut self.unconfirmed, tag, is_multiple) {
+                for (_, call) in settle(&mut self.unconfirmed, tag, is_multiple) {
                     out.reply(match kind {
                         80 => Reply::ok(call, is_empty, "ack".to_owned()),
                         _ => Reply::error(call, "nack".to_owned()),
                     });
                 }
+                self.messages.confirm(tag, is_multiple, if kind == 80 { Ok(()) } else { Err("nack") }, out);
             }
             _ => {}
         }
@@ -206,39 +250,67 @@ impl Channel {
         if kind == 2 {
             fields.bytes(4)?;
             content.left = fields.big_endian(8)?;
-            // A frame that was cut gives its first properties.
-            let _ = content.properties(fields);
+            content.properties = Properties::of(fields, out.context.has_events);
         } else {
             content.left = content.left.saturating_sub(size as u64);
-            append(&mut content.body, fields.0, MAX_TEXT);
+            append(&mut content.body, fields.0, if out.context.has_events { MAX_KEPT } else { MAX_TEXT });
         }
         slot.take_if(|content| content.left == 0).map_or(Ok(()), |content| self.complete(content, out))
     }
 
     fn complete(&mut self, content: Content, out: &mut Output) -> Step {
-        let text = format!("{}{}", lossy(&content.body), content.headers);
-        let call = |verb, action, text| Call {
-            key: content.id.clone(),
-            ..Call::new(Protocol::Amqp, verb, action, pattern(&content.route), text)
+        let Content { purpose, route, properties, body, .. } = content;
+        let call = |verb, action| Call {
+            key: properties.id.clone(),
+            ..Call::new(
+                Protocol::Amqp,
+                verb,
+                action,
+                pattern(&route.to_string()),
+                lossy(&body) + &properties.text,
+            )
         };
-        match content.purpose {
-            Purpose::Return => self.was_returned = true,
-            Purpose::Publish => {
-                let call = out.call(call(Verb::Write, "publish", text).within(self.is_transactional));
+        match &purpose {
+            Purpose::Return { .. } => self.was_returned = true,
+            Purpose::Publish { .. } => {
+                let call = out.call(call(Verb::Write, "publish").within(self.is_transactional));
                 if let Some(published) = &mut self.published {
                     *published += 1;
                     self.unconfirmed.insert(*published, call);
                 }
             }
-            Purpose::Deliver { tag } | Purpose::Get { tag } => {
-                let start = lossy(&text.as_bytes()[..text.len().min(UNACKED_TEXT)]);
-                self.unacked.insert(tag, call(Verb::Read, "deliver", start));
-                if self.unacked.len() > MAX_UNACKED {
-                    self.unacked.pop_first();
+            Purpose::Deliver { consumer, tag, .. } => {
+                let call = call(Verb::Read, "deliver");
+                self.unacked.add(*tag, &call);
+                match self.waiting.take_if(|_| consumer.is_none()) {
+                    Some(get) => out.reply(Reply::ok(get, false, call.text)),
+                    None => out.delivery(call),
                 }
-                let asked = self.waiting.take_if(|_| matches!(content.purpose, Purpose::Get { .. }));
-                let call = asked.unwrap_or_else(|| out.call(call(Verb::Read, "deliver", text.clone())));
-                out.reply(Reply::ok(call, false, text));
+            }
+        }
+        let content = broker::Content { key: None, headers: properties.headers, payload: body };
+        match purpose {
+            _ if !out.context.has_events => {}
+            Purpose::Return { reason } => self.messages.returns(&route, &content, &reason, out),
+            Purpose::Publish { is_mandatory } => {
+                let (sequence, is_transactional) = (self.published, self.is_transactional);
+                let mode = Mode {
+                    sequence,
+                    is_transactional,
+                    is_mandatory,
+                    is_persistent: properties.is_persistent,
+                };
+                self.messages.publish(route, content, mode, out);
+            }
+            Purpose::Deliver { consumer, tag, is_redelivery } => {
+                let source =
+                    consumer.map_or(Some(&self.messages.asked), |tag| self.messages.consumers.get(&tag));
+                self.messages.deliver(
+                    (tag, is_redelivery),
+                    source.cloned().unwrap_or_default(),
+                    (route, content),
+                    out,
+                );
             }
         }
         if self.unconfirmed.len() > MAX_PENDING { Err(TOO_LONG) } else { Ok(()) }
@@ -246,40 +318,20 @@ impl Channel {
 }
 
 impl Content {
-    fn new(purpose: Purpose, fields: &mut Fields<'_>) -> Step<Self> {
-        let (exchange, key) = (lossy(fields.counted(1)?), lossy(fields.counted(1)?));
-        let separator = if exchange.is_empty() || key.is_empty() { "" } else { "/" };
-        let route = format!("{exchange}{separator}{key}");
-        Ok(Self { purpose, route, id: None, headers: String::new(), body: Vec::new(), left: 0 })
-    }
-
-    /// Reads the properties up to the message ID.
-    fn properties(&mut self, mut fields: Fields<'_>) -> Step {
-        let flags = fields.big_endian(2)?;
-        for index in (0..9).filter(|index| flags >> (15 - index) & 1 == 1) {
-            match index {
-                // Job queues put a task's name and ID in the headers. Keep their readable runs.
-                2 => {
-                    let table = fields.counted(4)?;
-                    let runs = table[..table.len().min(MAX_TEXT)].split(u8::is_ascii_control);
-                    self.headers = runs
-                        .filter(|run| run.len() > 1)
-                        .fold(String::new(), |text, run| text + " " + &lossy(run));
-                }
-                3 | 4 => drop(fields.byte()?),
-                8 => self.id = Some(lossy(fields.counted(1)?)),
-                _ => drop(fields.counted(1)?),
-            }
-        }
-        Ok(())
+    fn new(purpose: Purpose, route: Destination) -> Self {
+        Self { purpose, route, properties: Properties::default(), body: Vec::new(), left: 0 }
     }
 }
 
+fn route(fields: &mut Fields<'_>) -> Step<Destination> {
+    Ok(Destination::Route { exchange: lossy(fields.counted(1)?), key: lossy(fields.counted(1)?) })
+}
+
 /// Removes what an acknowledgement covers. A multiple one with tag 0 covers everything.
-fn settle<T>(open: &mut BTreeMap<u64, T>, tag: u64, is_multiple: bool) -> Vec<T> {
+fn settle<T>(open: &mut BTreeMap<u64, T>, tag: u64, is_multiple: bool) -> Vec<(u64, T)> {
     if !is_multiple {
-        return open.remove(&tag).into_iter().collect();
+        return open.remove_entry(&tag).into_iter().collect();
     }
-    std::iter::from_fn(|| Some(open.first_entry().filter(|first| tag == 0 || *first.key() <= tag)?.remove()))
-        .collect()
+    let next = || Some(open.first_entry().filter(|first| tag == 0 || *first.key() <= tag)?.remove_entry());
+    std::iter::from_fn(next).collect()
 }

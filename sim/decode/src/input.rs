@@ -92,6 +92,23 @@ impl<'a> Fields<'a> {
         Ok(self.bytes(length)?.iter().fold(0, |number, &byte| number << 8 | u64::from(byte)))
     }
 
+    /// A big-endian number with a sign, of one to eight bytes.
+    pub(crate) fn signed(&mut self, length: usize) -> Step<i64> {
+        let unused = 64 - 8 * length;
+        Ok((self.big_endian(length)? << unused).cast_signed() >> unused)
+    }
+
+    /// A number with seven bits in each byte, the lowest first.
+    pub(crate) fn varint(&mut self) -> Step<u64> {
+        let last = self.0.iter().take(10).position(|byte| *byte < 0x80).ok_or(MALFORMED)?;
+        Ok(self.bytes(last + 1)?.iter().rfold(0, |number, &byte| number << 7 | u64::from(byte & 0x7f)))
+    }
+
+    /// Such a number whose lowest bit is its sign.
+    pub(crate) fn zigzag(&mut self) -> Step<i64> {
+        self.varint().map(|number| (number >> 1).cast_signed() ^ -(number & 1).cast_signed())
+    }
+
     pub(crate) fn little_endian(&mut self, length: usize) -> Step<u64> {
         Ok(self.bytes(length)?.iter().rfold(0, |number, &byte| number << 8 | u64::from(byte)))
     }

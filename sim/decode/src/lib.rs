@@ -2,49 +2,66 @@
 //!
 //! Give a [`Decoder`] each side's bytes with [`Decoder::feed`], and each side's end with [`Decoder::close`].
 //! The protocol is recognised from the first bytes. Memory is bounded for each connection, and time is linear.
+//!
+//! The decoders of one system come from one [`Context`]. They can also report what happens to each message at a [`broker`].
 
 mod amqp;
+pub mod broker;
 pub mod bson;
 mod compression;
+mod context;
 pub mod cookies;
 mod http;
 mod input;
+mod kafka;
 mod mail;
 mod message;
 mod mongodb;
 mod mysql;
 mod nats;
+pub mod payload;
 mod postgres;
+pub mod publish;
 mod redis;
 mod smtp;
 mod sql;
 pub mod sqlite;
 mod text;
 
+pub use context::Context;
 pub use http::{ResponseReader, is_idempotency_key};
 pub use message::{Call, HttpRequest, HttpResponse, Message, Protocol, Reply, Side, Undecodable, Verb};
 pub use redis::{QueueCommand, arguments_before_keys};
 pub use text::pattern;
 
+use broker::{Event, Place};
 use input::Input;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// The protocols, in the order in which they are tried.
 const PROTOCOLS: &[Entry] = &[
+    // Its `CONNECT {` would pass for HTTP.
+    entry::<nats::Nats>(Protocol::Nats),
     entry::<http::Http>(Protocol::Http),
     entry::<postgres::Postgres>(Protocol::Postgres),
     entry::<mysql::Mysql>(Protocol::Mysql),
     entry::<amqp::Amqp>(Protocol::Amqp),
     entry::<smtp::Smtp>(Protocol::Smtp),
     entry::<mongodb::Mongodb>(Protocol::Mongodb),
-    entry::<nats::Nats>(Protocol::Nats),
     entry::<redis::Redis>(Protocol::Redis),
+    entry::<kafka::Kafka>(Protocol::Kafka),
 ];
 
 /// Bytes that are enough to recognise any protocol.
 const OPENING: usize = 32;
 /// Most bytes kept of one statement, packet or body. The rest is skipped.
 const MAX_KEPT: usize = 1 << 20;
+/// Most bytes kept of a batch of messages, which is above the limits that brokers have by default.
+const MAX_BATCH: usize = 128 << 20;
+/// What each part of a batch counts beside its bytes.
+const PART_COST: usize = 64;
+/// Most headers kept of a message.
+const MAX_HEADERS: usize = 256;
 /// Most calls that wait for their replies.
 const MAX_PENDING: usize = 1 << 17;
 
@@ -103,6 +120,7 @@ fn enqueue<T>(queue: &mut VecDeque<T>, item: T) -> Step {
 struct Output {
     messages: Vec<Message>,
     calls: u64,
+    context: Context,
 }
 
 impl Output {
@@ -116,12 +134,57 @@ impl Output {
     fn reply(&mut self, reply: Reply) {
         self.messages.push(Message::Reply(reply));
     }
+
+    /// A message that a server sends unasked is a call with its reply.
+    fn delivery(&mut self, call: Call) {
+        let text = call.text.clone();
+        let call = self.call(call);
+        self.reply(Reply::ok(call, false, text));
+    }
+
+    fn event(&mut self, event: Event) {
+        self.messages.extend(self.context.has_events.then_some(Message::Event(event)));
+    }
+
+    /// The broker's answer to a send: the message's place, or an error.
+    fn answer(&mut self, sent: u64, result: Result<Option<Place>, impl Into<String>>) {
+        self.event(match result {
+            Ok(place) => Event::Confirmed { sent, place },
+            Err(reason) => Event::Refused { sent, reason: reason.into() },
+        });
+    }
+
+    fn number(&self) -> u64 {
+        self.context.shared().number()
+    }
+}
+
+/// The start of the last deliveries, which their acknowledgements repeat.
+struct Unacknowledged<K>(BTreeMap<K, Call>);
+
+impl<K> Default for Unacknowledged<K> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}
+
+impl<K: Ord> Unacknowledged<K> {
+    /// Most deliveries, and most bytes of each.
+    const MAX: usize = 1024;
+
+    fn add(&mut self, key: K, call: &Call) {
+        let text = text::lossy(&call.text.as_bytes()[..call.text.len().min(Self::MAX)]);
+        let start = Call::new(call.protocol, call.verb, "", call.object.clone(), text);
+        self.0.insert(key, Call { key: call.key.clone(), ..start });
+        if self.0.len() > Self::MAX {
+            self.0.pop_first();
+        }
+    }
 }
 
 /// Decodes one connection.
 #[derive(Default)]
 pub struct Decoder {
-    reads_nats: bool,
     protocol: Option<Protocol>,
     codec: Option<Box<dyn Codec>>,
     failure: Option<Undecodable>,
@@ -131,11 +194,6 @@ pub struct Decoder {
 }
 
 impl Decoder {
-    /// Also decodes NATS. That is for people: surveys don't know its effects, and must say that they can't see them.
-    pub fn with_nats() -> Self {
-        Self { reads_nats: true, ..Self::default() }
-    }
-
     /// Takes the next bytes of one side, and returns the messages that they complete.
     pub fn feed(&mut self, from: Side, bytes: &[u8]) -> Vec<Message> {
         if self.failure.is_some() {
@@ -180,7 +238,7 @@ impl Decoder {
         let codec = match &mut self.codec {
             Some(codec) => codec,
             none => {
-                let entry = recognise(from, input.unread(), self.reads_nats)?;
+                let entry = recognise(from, input.unread())?;
                 self.protocol = Some(entry.protocol);
                 none.insert((entry.codec)())
             }
@@ -194,7 +252,7 @@ impl Decoder {
     }
 }
 
-fn recognise(from: Side, bytes: &[u8], reads_nats: bool) -> Step<&'static Entry> {
+fn recognise(from: Side, bytes: &[u8]) -> Step<&'static Entry> {
     let opening = &bytes[..bytes.len().min(OPENING)];
     let decided = |answer: Option<bool>| answer.or((opening.len() == OPENING).then_some(false));
     for (prefix, reason) in [(&b"\x16\x03"[..], Undecodable::Tls), (b"PRI * HTTP/2", Undecodable::Http2)] {
@@ -202,7 +260,7 @@ fn recognise(from: Side, bytes: &[u8], reads_nats: bool) -> Step<&'static Entry>
             return Err(Stop::Failed(reason));
         }
     }
-    for entry in PROTOCOLS.iter().filter(|entry| reads_nats || entry.protocol != Protocol::Nats) {
+    for entry in PROTOCOLS {
         if decided((entry.recognises)(from, opening)).ok_or(Stop::NeedMore)? {
             return Ok(entry);
         }

@@ -1,5 +1,6 @@
 //! What a decoder reports.
 
+use crate::broker::Event;
 use crate::compression::expanded;
 use crate::text::cut;
 use std::fmt;
@@ -21,8 +22,17 @@ pub enum Protocol {
     Smtp,
     /// MongoDB's `OP_MSG`.
     Mongodb,
-    /// NATS, only for [`Decoder::with_nats`](crate::Decoder::with_nats).
+    /// NATS, with JetStream.
     Nats,
+    /// Kafka, without share groups.
+    Kafka,
+}
+
+impl Protocol {
+    /// Whether it only carries messages. Its calls include `publish`, `deliver` and `ack`.
+    pub fn is_of_broker(self) -> bool {
+        matches!(self, Self::Amqp | Self::Nats | Self::Kafka)
+    }
 }
 
 impl fmt::Display for Protocol {
@@ -36,6 +46,7 @@ impl fmt::Display for Protocol {
             Self::Smtp => "SMTP",
             Self::Mongodb => "MongoDB",
             Self::Nats => "NATS",
+            Self::Kafka => "Kafka",
         })
     }
 }
@@ -56,6 +67,8 @@ pub enum Message {
     Call(Call),
     /// The answer to an earlier call.
     Reply(Reply),
+    /// A step of a message at a broker, only [on request](crate::Context::with_events). Its call is reported too.
+    Event(Event),
     /// Comes once. All later bytes are ignored.
     Undecodable(Undecodable),
 }
@@ -123,6 +136,9 @@ pub struct Call {
     pub text: String,
     /// It has no lasting effect before a later commit. False for begin, commit and rollback themselves.
     pub in_transaction: bool,
+    /// Nobody need wait for its reply, which may never come: any call of AMQP, a delivery of NATS or Kafka, and a
+    /// message that asks them for no answer.
+    pub is_one_way: bool,
     /// Its idempotency key or message ID.
     pub key: Option<String>,
     /// The request, if this is HTTP.
@@ -142,8 +158,24 @@ impl Call {
             shape,
             text,
             in_transaction: false,
+            is_one_way: protocol == Protocol::Amqp,
             key: None,
             http: None,
+        }
+    }
+
+    /// The acknowledgement or refusal of a delivery, if that is still known.
+    pub(crate) fn settling(protocol: Protocol, is_done: bool, delivery: Option<Self>) -> Self {
+        let (object, text, key) = delivery.map(|call| (call.object, call.text, call.key)).unwrap_or_default();
+        Self { key, ..Self::new(protocol, Verb::Write, if is_done { "ack" } else { "nack" }, object, text) }
+    }
+
+    /// Whether it only moves messages or keeps track of them, which [events](Event) describe.
+    pub fn is_messaging(&self) -> bool {
+        match self.protocol {
+            Protocol::Redis => crate::redis::is_messaging(&self.action),
+            Protocol::Nats => self.action != crate::nats::PUT,
+            protocol => protocol.is_of_broker(),
         }
     }
 
@@ -154,7 +186,7 @@ impl Call {
     }
 }
 
-/// The answer to a call. AMQP has none for `ack`, `nack`, and `publish` without confirms.
+/// The answer to a call. One that [is one-way](Call::is_one_way) may have none.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reply {
     /// The call's number.

@@ -40,7 +40,7 @@ fn word(bytes: &[u8], index: usize) -> Option<u32> {
 fn uncompressed(body: &[u8]) -> Option<Vec<u8>> {
     match body.get(8..)? {
         [0, rest @ ..] => Some(rest.to_vec()),
-        [1, rest @ ..] => compression::unsnapped(rest),
+        [1, rest @ ..] => compression::unsnapped(rest, MAX_KEPT),
         [2, rest @ ..] => compression::expanded("deflate", rest),
         [3, rest @ ..] => compression::expanded("zstd", rest),
         _ => None,

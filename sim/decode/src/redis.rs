@@ -1,11 +1,18 @@
 //! Redis: RESP2, RESP3 and inline commands.
 
+mod messages;
+mod tree;
+
+pub(crate) use messages::{Taken, is_messaging};
+
 use crate::input::Input;
 use crate::text::{MAX_TEXT, hex, lossy};
 use crate::{Call, Protocol, Reply, Side, Undecodable, Verb, pattern};
 use crate::{Codec, MALFORMED, MAX_KEPT, Output, Step, Stop, TOO_LONG, enqueue, first_word};
+use messages::{Awaited, Messages};
 use sha1::{Digest as _, Sha1};
 use std::collections::VecDeque;
+use tree::{Node, Tree};
 
 /// Commands that only read. All that aren't listed here or in `OTHERS` may write.
 const READS: &str = "BITCOUNT BITFIELD_RO BITPOS DBSIZE DUMP EVALSHA_RO EVAL_RO EXISTS EXPIRETIME FCALL_RO \
@@ -78,6 +85,8 @@ struct Value {
     /// The number of scalars, without nils.
     count: usize,
     is_nil: bool,
+    /// The whole value, if messages are read from it.
+    node: Node,
 }
 
 impl Value {
@@ -115,15 +124,20 @@ struct Reader {
     open: Vec<(u64, bool)>,
     /// The length of the bulk string that comes next.
     bulk: Option<usize>,
+    /// Only for events.
+    tree: Option<Tree>,
 }
 
 impl Reader {
     /// Takes a line or a bulk string, and returns the value once it is whole.
-    fn read(&mut self, input: &mut Input, allows_inline: bool) -> Step<Option<Value>> {
+    fn read(&mut self, input: &mut Input, allows_inline: bool, out: &Output) -> Step<Option<Value>> {
+        if out.context.has_events {
+            self.tree.get_or_insert_default();
+        }
         if let Some(length) = self.bulk {
             let bytes = input.frame(length + 2, length.min(MAX_KEPT))?;
             self.bulk = None;
-            self.add(bytes);
+            self.add(bytes, self.value.kind == b'!');
             return Ok(self.element_done());
         }
         let line = input.line(MAX_TEXT)?;
@@ -131,17 +145,20 @@ impl Reader {
         if self.open.is_empty() {
             self.value.kind = kind;
             if allows_inline && kind != b'*' {
-                line.split(u8::is_ascii_whitespace)
-                    .filter(|word| !word.is_empty())
-                    .for_each(|word| self.value.add(word));
+                let words = line.split(u8::is_ascii_whitespace).filter(|word| !word.is_empty());
+                words.clone().for_each(|word| self.value.add(word));
+                self.add_node(|| Node::List(words.map(|word| Node::Text(word.to_vec())).collect()));
                 return Ok(self.element_done());
             }
         }
         let length =
             || std::str::from_utf8(rest).ok().and_then(|text| text.parse::<u32>().ok()).ok_or(MALFORMED);
         match kind {
-            b'+' | b'-' | b':' | b',' | b'#' | b'(' => self.add(rest),
-            b'_' | b'$' | b'*' if kind == b'_' || rest == b"-1" => self.value.is_nil = self.open.is_empty(),
+            b'+' | b'-' | b':' | b',' | b'#' | b'(' => self.add(rest, kind == b'-'),
+            b'_' | b'$' | b'*' if kind == b'_' || rest == b"-1" => {
+                self.value.is_nil = self.open.is_empty();
+                self.add_node(|| Node::Nil);
+            }
             b'$' | b'=' | b'!' => {
                 self.bulk = Some(length()? as usize);
                 return Ok(None);
@@ -153,13 +170,21 @@ impl Reader {
                 }
                 // One more, which is counted off below.
                 self.open.push((elements + 1, kind == b'|'));
+                self.tree.iter_mut().for_each(Tree::begin_list);
             }
             _ => return Err(MALFORMED),
         }
         Ok(self.element_done())
     }
 
-    fn add(&mut self, item: &[u8]) {
+    fn add_node(&mut self, node: impl FnOnce() -> Node) {
+        if let Some(tree) = &mut self.tree {
+            tree.add(node());
+        }
+    }
+
+    fn add(&mut self, item: &[u8], is_error: bool) {
+        self.add_node(|| if is_error { Node::Error(lossy(item)) } else { Node::Text(item.to_vec()) });
         if !self.open.iter().any(|(_, is_attribute)| *is_attribute) {
             self.value.add(item);
         }
@@ -169,12 +194,15 @@ impl Reader {
         while let Some((left, is_attribute)) = self.open.pop() {
             if left > 1 {
                 self.open.push((left - 1, is_attribute));
+            } else if let Some(tree) = &mut self.tree {
+                tree.end_list(is_attribute);
             }
             if left > 1 || is_attribute {
                 return None;
             }
         }
-        Some(std::mem::take(&mut self.value))
+        let node = self.tree.as_mut().map(Tree::finish).unwrap_or_default();
+        Some(Value { node, ..std::mem::take(&mut self.value) })
     }
 }
 
@@ -184,6 +212,7 @@ struct Pending {
     counts: bool,
     /// Confirmations that a change of subscriptions still waits for.
     confirmations: usize,
+    awaited: Awaited,
 }
 
 #[derive(Default)]
@@ -194,6 +223,7 @@ pub(crate) struct Redis {
     in_transaction: bool,
     /// Subscribed in RESP2, where pushes look like arrays.
     is_subscribed: bool,
+    messages: Messages,
 }
 
 impl Codec for Redis {
@@ -213,7 +243,7 @@ impl Codec for Redis {
     }
 
     fn client(&mut self, input: &mut Input, out: &mut Output) -> Step {
-        let Some(command) = self.commands.read(input, true)?.filter(|command| command.count > 0) else {
+        let Some(command) = self.commands.read(input, true, out)?.filter(|command| command.count > 0) else {
             return Ok(());
         };
         let name = command.item(0).to_ascii_uppercase();
@@ -226,14 +256,16 @@ impl Codec for Redis {
         let verb = call.verb;
         self.in_transaction = verb == Verb::Begin || (call.in_transaction && name != "RESET");
         let confirmations = if name.ends_with("SUBSCRIBE") { (command.count - 1).max(1) } else { 0 };
-        enqueue(
-            &mut self.pending,
-            Pending { call: out.call(call), verb, counts: lists(COUNTING, &name), confirmations },
-        )
+        let (call, counts) = (out.call(call), lists(COUNTING, &name));
+        let awaited = match out.context.has_events {
+            true => self.messages.command(&name, &command.node, out),
+            false => Awaited::Nothing,
+        };
+        enqueue(&mut self.pending, Pending { call, verb, counts, confirmations, awaited })
     }
 
     fn server(&mut self, input: &mut Input, out: &mut Output) -> Step {
-        let Some(value) = self.replies.read(input, false)? else { return Ok(()) };
+        let Some(value) = self.replies.read(input, false, out)? else { return Ok(()) };
         let is_subscribing = self.pending.front().is_some_and(|pending| pending.confirmations > 0);
         let may_be_push =
             value.kind == b'>' || (value.kind == b'*' && (self.is_subscribed || is_subscribing));
@@ -243,6 +275,7 @@ impl Codec for Redis {
             let call = Call::new(Protocol::Redis, Verb::Read, "message", pattern(&value.item(channel)), text);
             let call = out.call(call);
             out.reply(Reply::ok(call, false, value.text(channel + 1)));
+            messages::push(&value.node, out);
             return Ok(());
         }
         if event.ends_with("subscribe") {
@@ -261,6 +294,7 @@ impl Codec for Redis {
                 value.count == 0 || (pending.counts && value.kind == b':' && value.items == [b"0"]);
             let is_ok = !is_aborted && !matches!(value.kind, b'-' | b'!');
             out.reply(Reply { is_ok, ..Reply::ok(pending.call, is_empty, value.text(0)) });
+            self.messages.reply(pending.awaited, &value.node, out);
         }
         Ok(())
     }

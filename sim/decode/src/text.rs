@@ -1,6 +1,7 @@
 //! Bounded text, and patterns of names.
 
 use std::fmt::Write as _;
+use std::hash::{DefaultHasher, Hasher as _};
 
 /// Most bytes of a call's or reply's text.
 pub(crate) const MAX_TEXT: usize = 16 << 10;
@@ -20,6 +21,13 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
         let _ = write!(text, "{byte:02x}");
         text
     })
+}
+
+/// Tells payloads apart within one process.
+pub(crate) fn digest(bytes: &[u8]) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    hasher.write(bytes);
+    hasher.finish()
 }
 
 /// Replaces the IDs in a key or path by `*`: numbers, UUIDs, long tokens and words with digits.

@@ -44,6 +44,8 @@ pub(super) struct Call {
     pub(super) shape: Option<String>,
     /// The key or route, if it goes to Redis or a broker.
     pub(super) queue: Option<String>,
+    /// It may never get an answer.
+    pub(super) is_one_way: bool,
     pub(super) end: End,
     pub(super) end_ns: Option<u64>,
     pub(super) answer: String,
@@ -73,6 +75,7 @@ pub(super) struct Calls {
     names: Vec<String>,
     all: Vec<Call>,
     links: BTreeMap<Stream, Link>,
+    context: decode::Context,
     /// The request that each task of a client works on.
     working: BTreeMap<u32, (NodeIndex, Id)>,
     /// By node, the last request if nothing was sent for it yet. Another task may do that.
@@ -127,9 +130,7 @@ impl Calls {
             (Payload::Arrived(..), false) => {
                 for index in link.open.values() {
                     let call = &mut self.all[*index];
-                    let is_one_way = call.protocol == Some(Protocol::Amqp)
-                        || call.protocol == Some(Protocol::Nats) && call.text.starts_with("publish ");
-                    call.end = if is_one_way { End::Sent } else { End::Unanswered };
+                    call.end = if call.is_one_way { End::Sent } else { End::Unanswered };
                 }
             }
             (Payload::Reset, false) => self.close_all(&mut link, End::Reset, packet.at_ns),
@@ -160,6 +161,7 @@ impl Calls {
             text: "connect".to_owned(),
             shape: None,
             queue: None,
+            is_one_way: false,
             end: End::Lost,
             end_ns: None,
             answer: String::new(),
@@ -170,7 +172,7 @@ impl Calls {
         });
         Link {
             attempt,
-            decoder: Decoder::with_nats(),
+            decoder: self.context.decoder(),
             undecodable: None,
             open: BTreeMap::new(),
             transaction: None,
@@ -206,6 +208,7 @@ impl Calls {
                     let end = if reply.is_ok { End::Answered } else { End::Failed };
                     self.answer(index, end, (status + &reply.text, at_ns, task));
                 }
+                Message::Event(_) => {}
                 Message::Undecodable(why) => link.undecodable = Some(why),
             }
         }
@@ -257,10 +260,12 @@ impl Calls {
             }
             Protocol::Postgres | Protocol::Mysql | Protocol::Redis | Protocol::Mongodb => text.clone(),
             Protocol::Amqp => format!("{action} {} {text}", decoded.object),
-            Protocol::Http | Protocol::Smtp | Protocol::Nats => format!("{action} {text}"),
+            Protocol::Http | Protocol::Smtp | Protocol::Nats | Protocol::Kafka => format!("{action} {text}"),
         });
         (call.protocol, call.shape) = (Some(*protocol), Some(decoded.shape.clone()));
-        call.queue = matches!(protocol, Protocol::Redis | Protocol::Amqp).then(|| decoded.object.clone());
+        call.is_one_way = decoded.is_one_way;
+        call.queue =
+            (*protocol == Protocol::Redis || protocol.is_of_broker()).then(|| decoded.object.clone());
         let is_within = decoded.in_transaction || matches!(verb, Verb::Commit | Verb::Rollback);
         call.unit = link.transaction.filter(|_| is_within).unwrap_or(call.unit);
         link.transaction = (decoded.in_transaction || *verb == Verb::Begin).then_some(call.unit);

@@ -269,6 +269,7 @@ mod tests {
             text: text.to_owned(),
             shape: Some(decode::pattern(text)).filter(|_| text != "connect"),
             queue: None,
+            is_one_way: false,
             end: End::Answered,
             end_ns: Some(end_ms * 1_000_000),
             answer: String::new(),

@@ -100,7 +100,7 @@ impl Statements {
                         link.open.remove(&reply.call).filter(|_| self.answered.len() < STATEMENTS_MAX);
                     self.answered.extend(statement.map(|one| Statement { reply: Some(reply), ..one }));
                 }
-                Message::Undecodable(_) => {}
+                Message::Event(_) | Message::Undecodable(_) => {}
             }
         }
     }

@@ -78,6 +78,7 @@ pub(super) fn call(verb: Verb, action: &str, table: &str) -> Call {
     let shape = format!("{} {table}", action.to_lowercase());
     Call {
         number: 0,
+        is_one_way: false,
         protocol: Protocol::Postgres,
         verb,
         action: action.to_owned(),

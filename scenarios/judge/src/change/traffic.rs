@@ -120,14 +120,13 @@ impl Traffic {
         for message in messages {
             match message {
                 Message::Call(call) => {
-                    let is_queued =
-                        matches!(call.protocol, Protocol::Redis | Protocol::Amqp | Protocol::Nats);
+                    let is_queued = call.protocol == Protocol::Redis || call.protocol.is_of_broker();
                     self.add(&format!("{callee}: {}", call.shape), &call.text, is_queued);
                 }
                 Message::Reply(reply) if reply.http.is_some() => {
                     self.add(&format!("the answers of {callee}"), &reply.text, false)
                 }
-                Message::Reply(_) | Message::Undecodable(_) => {}
+                Message::Reply(_) | Message::Event(_) | Message::Undecodable(_) => {}
             }
         }
     }

@@ -6,7 +6,7 @@ mod text;
 
 use super::step::{Kind as StepKind, Step};
 use crate::timeline::{Call, Difference, End, Event, Kind, Timelines, Write};
-use decode::{HttpRequest, Protocol, Reply, Verb};
+use decode::{HttpRequest, Reply, Verb};
 use invariants::outcomes::{Comparison, Entry, Mismatch, Outcome, Part, Schedule, Verdict};
 use serde::Serialize;
 use sim::history::NodeIndex;
@@ -231,8 +231,7 @@ impl Recorder {
             is_lasting: step.is_lasting,
             is_commit: step.is_commit(),
             is_held,
-            // Most calls of AMQP get no answer.
-            end: if call.protocol == Protocol::Amqp && !is_held { End::Done } else { End::Open },
+            end: if call.is_one_way && !is_held { End::Done } else { End::Open },
             write: Write {
                 nodes: [caller, written.callee].map(|node| node.0 as usize),
                 at_ns: written.at_ns,

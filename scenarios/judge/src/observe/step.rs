@@ -95,7 +95,7 @@ impl Step {
             Protocol::Http => Kind::HttpWrite,
             Protocol::Smtp => Kind::Mail,
             Protocol::Postgres | Protocol::Mysql | Protocol::Mongodb => Kind::Sql,
-            Protocol::Redis | Protocol::Amqp | Protocol::Nats => Kind::Message,
+            Protocol::Redis | Protocol::Amqp | Protocol::Nats | Protocol::Kafka => Kind::Message,
         };
         Self {
             key: key(to, &call.shape),

@@ -113,6 +113,8 @@ pub(crate) struct Wire {
     /// By role, the stores that speak HTTP.
     pub(super) products: BTreeMap<String, Product>,
     links: BTreeMap<Stream, Link>,
+    /// Makes the decoders of new links.
+    pub(crate) context: decode::Context,
     /// The roles that others connect to. All others fetch their work.
     called: BTreeSet<String>,
     /// The roles that get the requests of users.
@@ -298,7 +300,7 @@ impl Wire {
                 Message::Call(_) if is_cut => Passage::Pass,
                 Message::Call(call) => self.call(&mut link, call, &written),
                 Message::Reply(reply) => self.reply(&mut link, &reply, written.at_ns),
-                Message::Undecodable(_) => Passage::Pass,
+                Message::Event(_) | Message::Undecodable(_) => Passage::Pass,
             };
             passage = if passage == Passage::Hold || wanted == Passage::Pass { passage } else { wanted };
         }
@@ -319,7 +321,8 @@ impl Wire {
     /// A link for the first bytes of a connection, and whether they only introduce it; `None` if it isn't watched.
     fn new_link(&mut self, written: &Written<'_>) -> Option<(Link, bool)> {
         let link = |caller, host: &str| {
-            let (decoder, open, written, answers) = Default::default();
+            let (open, written, answers) = Default::default();
+            let decoder = decoding::Reader::new(self.context.decoder());
             Link { decoder, caller, host: host.to_owned(), open, written, answers, in_transaction: false }
         };
         let [caller, callee] = [written.caller, written.callee].map(|node| &self.nodes[node.0 as usize]);
@@ -397,8 +400,7 @@ impl Wire {
         if is_work || step.kind == Kind::Take {
             self.recorder.call((&call, &step), (link.caller, written), holds || is_held);
         }
-        // Most calls of AMQP get no answer.
-        if call.protocol != Protocol::Amqp || is_held {
+        if !call.is_one_way || is_held {
             link.open.insert(call.number, Open { call, step, logged, is_held });
         }
         match (holds, is_held) {

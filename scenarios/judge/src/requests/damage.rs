@@ -1,7 +1,9 @@
 //! The same request with one field damaged, as a careless client would send it.
 
+mod messages;
 mod unusual;
 
+pub(crate) use messages::of_message;
 pub(crate) use unusual::{of_protocol, of_relation, of_values};
 
 use super::multipart;

@@ -1,6 +1,8 @@
 //! Model-made conversations in each protocol, and properties that hold for all of them.
 
+mod brokers;
 mod conversations;
+mod payloads;
 mod sqlite;
 
 use conversations::ALL;
@@ -42,6 +44,7 @@ fn summary(turns: &Turns) -> Vec<String> {
                 (if reply.is_ok { "ok" } else { "failed" }, if reply.is_empty { " empty" } else { "" });
             format!("#{} {verdict}{empty} {}", reply.call, reply.text)
         }
+        Message::Event(event) => format!("{event:?}"),
         Message::Undecodable(reason) => reason.to_string(),
     };
     let turns = decode(turns, &[]);

@@ -89,10 +89,11 @@ pub(super) fn meaning(call: &Call, is_poll: bool, purpose: Option<&String>) -> O
     let removes =
         ["DEL", "UNLINK", "HDEL", "LREM", "SREM", "ZREM"].iter().any(|one| command.starts_with(one));
     let plain = |what| Some(Meaning { library: None, what });
+    let is_brokers = call.protocol.is_of_broker();
     let what = match (call.protocol, command) {
-        (Protocol::Amqp, "publish") => return plain(format!("publish a message to {key}")),
-        (Protocol::Amqp, "deliver") => return plain(format!("take a message from {key}")),
-        (Protocol::Amqp, "ack") => return plain(format!("acknowledge the message from {key}")),
+        (_, "publish") if is_brokers => return plain(format!("publish a message to {key}")),
+        (_, "deliver") if is_brokers => return plain(format!("take a message from {key}")),
+        (_, "ack") if is_brokers => return plain(format!("acknowledge the message from {key}")),
         (Protocol::Redis, _) if purpose.is_some() => purpose?,
         (Protocol::Redis, _) if is_poll && key.ends_with(":marker") => "wake up for a job",
         (Protocol::Redis, _) if is_poll && call.verb != Verb::Read && !removes => "take a job",
@@ -147,6 +148,7 @@ mod tests {
                 object,
                 text: text.to_owned(),
                 number: 0,
+                is_one_way: false,
                 shape: String::new(),
                 in_transaction: false,
                 http: None,

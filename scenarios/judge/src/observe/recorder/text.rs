@@ -15,7 +15,12 @@ pub(super) fn of_call(call: &Call) -> String {
     match call.protocol {
         Protocol::Postgres | Protocol::Mysql => with_parameters(&call.text),
         Protocol::Redis => call.text.clone(),
-        Protocol::Http | Protocol::Amqp | Protocol::Smtp | Protocol::Mongodb | Protocol::Nats => {
+        Protocol::Http
+        | Protocol::Amqp
+        | Protocol::Smtp
+        | Protocol::Mongodb
+        | Protocol::Nats
+        | Protocol::Kafka => {
             format!("{} {}", call.action, call.text)
         }
     }

@@ -10,7 +10,6 @@ use std::hash::{DefaultHasher, Hasher};
 const MYSQL_TLS_REQUEST: usize = 36;
 
 /// A decoder that follows PostgreSQL and MySQL into TLS.
-#[derive(Default)]
 pub(super) struct Reader {
     plain: Decoder,
     /// MySQL doesn't repeat it within TLS.
@@ -19,6 +18,10 @@ pub(super) struct Reader {
 }
 
 impl Reader {
+    pub(super) fn new(plain: Decoder) -> Self {
+        Self { plain, greeting: Vec::new(), tls: None }
+    }
+
     fn failure(&self) -> Option<Undecodable> {
         matches!(self.tls, Some(Err(_))).then_some(Undecodable::Tls).or(self.plain.failure())
     }
