@@ -32,7 +32,7 @@ hogwash-build:
       if [ -n "${HOGWASH_BUILD:-}" ]; then
         sh -c "$HOGWASH_BUILD"
         rm -f "$folder/version"
-        install -D "${HOGWASH:-target/dist/hogwash}" "$folder/bin/hogwash"
+        install -D "${HOGWASH:-target/release/hogwash}" "$folder/bin/hogwash"
       else
         cd "$(mktemp -d)"
         git init --quiet
@@ -41,7 +41,7 @@ hogwash-build:
         version="$(git rev-parse HEAD) $(uname -m) $(getconf GNU_LIBC_VERSION)"
         if [ "$(cat "$folder/version" 2>/dev/null)" != "$version" ]; then
           unset RUSTFLAGS CARGO_ENCODED_RUSTFLAGS
-          cargo install --locked --profile dist --path reports --force --root "$folder"
+          cargo install --locked --path reports --force --root "$folder"
           echo "$version" >"$folder/version"
         fi
       fi

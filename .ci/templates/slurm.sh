@@ -10,7 +10,7 @@
 #SBATCH --cpus-per-task=2
 #SBATCH --requeue
 set -eu
-HOGWASH=${HOGWASH:-target/dist/hogwash}
+HOGWASH=${HOGWASH:-target/release/hogwash}
 STORE=${STORE:-$PWD/store}
 SEEDS=${SEEDS:-1000000}
 shard=$SLURM_ARRAY_TASK_ID

@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [ci, changes, corpus, release-0-6, release-0-7, release-0-8, release-0-9, requests, search, stores]
+        part: [ci, changes, corpus, release, release-main, requests, search, stores]
     steps:
       - uses: actions/checkout@v4
         with:

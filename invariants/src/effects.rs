@@ -6,7 +6,7 @@
 
 mod breach;
 mod judge;
-mod orders;
+mod released;
 
 pub use crate::damage::Damage;
 pub use breach::{Breach, Total, signed};

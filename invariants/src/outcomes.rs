@@ -348,9 +348,6 @@ pub struct Context {
     /// What a program has logged for the server error of a race, if two versions are compared.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// Whether a generated ID may equal a stable value of its column. Up to 0.9.0, that was a difference.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub allows_equal_ids: bool,
 }
 
 impl Context {

@@ -1,5 +1,8 @@
 //! The commands, one file each, and their flags.
 
+#[cfg(not(live))]
+#[cfg_attr(hogwash_lean, path = "lean/applications.rs")]
+mod applications;
 mod calc;
 #[cfg(not(live))]
 mod check;
@@ -59,14 +62,8 @@ pub(crate) fn run(program: &Program, verb: Option<Verb>) -> Result<Exit> {
             scenarios::library::require_service(program.stack.as_ref(), "the example")?;
             Ok(Exit::Usage)
         }
-        #[cfg(not(any(live, hogwash_lean)))]
-        Some(Verb::Init(arguments)) => survive::init::init(program, &arguments),
-        #[cfg(not(any(live, hogwash_lean)))]
-        Some(Verb::Survive(arguments)) => survive::survive(program, &arguments),
-        #[cfg(not(any(live, hogwash_lean)))]
-        Some(Verb::Record(arguments)) => survive::record::record(program, &arguments),
-        #[cfg(not(any(live, hogwash_lean)))]
-        Some(Verb::Import(arguments)) => import::import(program, &arguments),
+        #[cfg(not(live))]
+        Some(Verb::Application(verb)) => applications::run(program, verb),
         #[cfg(not(live))]
         Some(Verb::Run(arguments)) => run::run(program, &arguments),
         #[cfg(not(live))]
@@ -95,10 +92,6 @@ pub(crate) fn run(program: &Program, verb: Option<Verb>) -> Result<Exit> {
         Some(Verb::Doctor { seccomp: true }) => Ok(doctor::print_seccomp()),
         #[cfg(not(live))]
         Some(Verb::Doctor { seccomp: false }) => Ok(doctor::doctor(program)),
-        #[cfg(not(any(live, hogwash_lean)))]
-        Some(Verb::Review(arguments)) => review::review(program, &arguments),
-        #[cfg(all(hogwash_lean, not(live)))]
-        Some(Verb::LeftOut { .. }) => Err(crate::lean::lacks("this command")),
         Some(Verb::Calc(arguments)) => calc::calc(program, &arguments),
         Some(Verb::Evidence(arguments)) => evidence::evidence(program, &arguments),
         #[cfg(live)]

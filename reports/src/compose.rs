@@ -5,9 +5,31 @@ use crate::cli::ComposeArgs;
 use crate::entry::Entry;
 use crate::program::Program;
 use anyhow::{Result, bail};
+use import::change::Checkout;
 use import::{Images, Project, ProjectFile, Selection};
+use scenarios::ScenarioError;
 use scenarios::scenario::Scenario;
+use sim::plan::Plan;
 use std::path::Path;
+
+/// Whether `path` is a `hogwash.toml`.
+pub(crate) fn is_project_file(path: &Path) -> bool {
+    ProjectFile::is_at(path)
+}
+
+pub(crate) fn check_project_file(program: &Program, path: &Path) -> Result<(), ScenarioError> {
+    ProjectFile::read(path, program.stack.as_ref()).map(drop)
+}
+
+/// Checks out the commits that a rehearsal's `plan` has used, until the result is dropped.
+pub(crate) fn restore_checkouts(program: &Program, plan: &mut Plan) -> Result<Vec<Checkout>> {
+    Checkout::restore(plan, std::slice::from_ref(&program.common.store), &|line| eprintln!("{line}"))
+}
+
+/// Whether `--pull` would help against `error`.
+pub(crate) fn needs_pull(error: &anyhow::Error) -> bool {
+    error.is::<import::NeedsPull>()
+}
 
 /// Whether `word` names no scenario, but a system: by a file in YAML, by `hogwash.toml`, or by a folder without scenarios.
 pub(crate) fn is_file(word: &str) -> bool {

@@ -9,7 +9,9 @@
 #[cfg(not(live))]
 mod batch;
 mod commands;
-#[cfg(not(any(live, hogwash_lean)))]
+// A lean build has no importers and no surveys. The files in `lean` stand in for the modules that lead to them.
+#[cfg(not(live))]
+#[cfg_attr(hogwash_lean, path = "lean/compose.rs")]
 mod compose;
 #[cfg(not(any(live, hogwash_lean)))]
 mod entry;
@@ -20,8 +22,6 @@ pub mod forms;
 mod inspect;
 #[cfg(not(live))]
 mod interrupt;
-#[cfg(all(hogwash_lean, not(live)))]
-mod lean;
 mod log;
 #[cfg(not(live))]
 mod needs;
@@ -35,7 +35,8 @@ mod proxy;
 mod pull;
 #[cfg(not(live))]
 mod run;
-#[cfg(not(any(live, hogwash_lean)))]
+#[cfg(not(live))]
+#[cfg_attr(hogwash_lean, path = "lean/survive.rs")]
 mod survive;
 mod terminal;
 #[cfg(not(live))]
@@ -49,8 +50,6 @@ pub use review;
 pub use run::{compare, ledger, measures, past, sharing};
 
 use clap::Parser;
-#[cfg(all(hogwash_lean, not(live)))]
-use lean::compose;
 use sim::stack::Stack;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -103,8 +102,8 @@ pub fn main_serving(stack: impl Stack, served: &'static [(&'static str, u32)]) -
         Err(error) => {
             let coloured = terminal::coloured(program.common.color, &std::io::stderr());
             eprintln!("{}", program::render(&error, coloured).trim_end());
-            #[cfg(not(any(live, hogwash_lean)))]
-            if error.is::<import::NeedsPull>() {
+            #[cfg(not(live))]
+            if compose::needs_pull(&error) {
                 eprintln!("{}", program.advice("--pull"));
             }
             program::exit(&error).into()

@@ -46,8 +46,7 @@ pub struct Page<'a> {
     /// The request whose path comes first, if one is asked for.
     request: Option<Id>,
     /// The findings of a survey that this run shows.
-    #[cfg(not(hogwash_lean))]
-    findings: Vec<survive::story::Story>,
+    findings: Vec<crate::survive::diagram::Story>,
 }
 
 /// A setting that isn't at its default.
@@ -74,7 +73,6 @@ impl<'a> Page<'a> {
             sharing: sharing(run),
             again: None,
             request: None,
-            #[cfg(not(hogwash_lean))]
             findings: crate::survive::diagram::stored(run),
         }
     }
@@ -97,9 +95,7 @@ impl<'a> Page<'a> {
 
     /// The complete file.
     pub fn html(&self) -> String {
-        #[cfg(not(hogwash_lean))]
         let is_about_run = self.request.is_none();
-        #[cfg(not(hogwash_lean))]
         if let Some(html) =
             is_about_run.then(|| crate::survive::experiments::html(self.run, &self.reproduce)).flatten()
         {
@@ -112,16 +108,7 @@ impl<'a> Page<'a> {
         title.text(format_args!("{}: {}", self.headline(&data), self.run.title()));
         fill(&[
             ("TITLE", &title.finish()),
-            (
-                "STYLE",
-                &[
-                    markup::STYLE,
-                    STYLE,
-                    #[cfg(not(hogwash_lean))]
-                    crate::survive::diagram::STYLE,
-                ]
-                .concat(),
-            ),
+            ("STYLE", &[markup::STYLE, STYLE, crate::survive::diagram::STYLE].concat()),
             ("BODY", &body.finish()),
             ("DATA", &markup::json_in_script(&data)),
             ("SCRIPT", SCRIPT),
@@ -129,7 +116,6 @@ impl<'a> Page<'a> {
     }
 
     fn headline(&self, data: &data::Data<'_>) -> String {
-        #[cfg(not(hogwash_lean))]
         if let Some(story) = self.findings.first() {
             return story.headline.clone();
         }

@@ -81,7 +81,6 @@ fn call(path: &Path, here: &Path, search: &[PathBuf]) -> String {
         let within = |folder: &str| built.components().any(|part| part.as_os_str() == folder);
         let release = match () {
             () if within("quick") => " --profile quick",
-            () if within("dist") => " --profile dist",
             () if within("full") => " --profile full",
             () if within("debug") && name != "hogwash" => "",
             () => " --release",
@@ -151,7 +150,6 @@ mod tests {
             ("shop/target/release/hogwash", "cargo run --release --"),
             ("shop/target/quick/hogwash", "cargo run --profile quick --"),
             ("shop/target/demo/hogwash", "cargo demo"),
-            ("shop/target/dist/hogwash", "cargo run --profile dist --"),
             ("shop/target/debug/shop", "cargo run --bin shop --"),
             ("shop/target/release/stock", "cargo run --release --bin stock --"),
             ("shop/target/debug/examples/both", "cargo run --example both --"),

@@ -1,6 +1,5 @@
 //! What a single run shows: its verdicts, measures and requests, in words.
 
-pub(crate) mod account;
 pub(crate) mod analyses;
 pub(crate) mod analysis;
 pub(crate) mod calls;

@@ -71,8 +71,6 @@ mod bench {
             base: 0,
             seeds: seeds.into(),
             shard: Shard::default(),
-            #[expect(deprecated, reason = "the field must be given")]
-            guide: false,
             overrides: Vec::new(),
             jobs,
             time_limit: None,

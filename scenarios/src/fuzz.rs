@@ -68,9 +68,6 @@ pub struct Batch {
     pub seeds: u64,
     /// The part of the batch to run.
     pub shard: Shard,
-    /// Has no effect.
-    #[deprecated(note = "guided search found no more bugs than plain search, and was removed")]
-    pub guide: bool,
     /// Settings from the command line.
     pub overrides: Vec<(String, String)>,
     /// Number of parallel runs.

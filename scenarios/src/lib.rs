@@ -132,19 +132,3 @@ pub mod usual;
 pub mod value;
 
 pub use error::ScenarioError;
-
-/// The deprecated name of [`diff`].
-#[cfg(not(live))]
-#[deprecated(note = "renamed to `diff`")]
-#[doc(hidden)]
-pub mod doctor {
-    pub use crate::diff::{divergence as parting, lines};
-}
-
-/// The deprecated name of [`sandbox`].
-#[cfg(not(live))]
-#[deprecated(note = "renamed to `sandbox`")]
-#[doc(hidden)]
-pub mod guarded {
-    pub use crate::sandbox::{Budget, Cut, Ending, Sandbox as Guarded, run, run_observed as watched};
-}

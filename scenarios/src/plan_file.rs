@@ -1,6 +1,7 @@
 //! Plan files: readable, editable TOML that gives the same run on another machine.
 
 mod read;
+mod released;
 
 pub use read::read;
 

@@ -211,7 +211,7 @@ fn apply(
     Ok(())
 }
 
-/// Gives an application, and what may be a cluster, today's clients. A plan without this setting replays with those of 0.7.0.
+/// Turns on the final reads of logs, and of the transactions of a cluster.
 pub(crate) fn revise(settings: &mut BTreeMap<String, String>, nodes: &[NodePlan]) {
     let setting = |name: &str| settings.get(name).map_or("", String::as_str);
     let is_replicated = |role: &str| nodes.iter().filter(|node| node.role == role).count() > 1;
@@ -220,22 +220,10 @@ pub(crate) fn revise(settings: &mut BTreeMap<String, String>, nodes: &[NodePlan]
         has_keys && (is_replicated(role) || setting("workload.target").contains(','))
             || !setting(&format!("{role}.leader")).is_empty()
     };
-    let is_application = ["web", "app"].contains(&setting("workload.client"))
-        || nodes.iter().any(|node| setting(&format!("{}.outside", node.role)) == "true");
     let has_log =
         ["amqp", "etcd", "kafka", "nats", "redis-streams", "zookeeper"].contains(&setting("workload.client"));
     let rereads = has_log
         || !["", "none"].contains(&setting("workload.isolation")) && program_roles(settings).any(is_cluster);
-    if is_application || program_roles(settings).any(is_cluster) {
-        // Baselines name their plans, so only those whose requests differ get the fourth.
-        let has_archive = setting("workload.description").to_lowercase().ends_with(".har");
-        let revision = match is_application {
-            true if has_archive => "4",
-            true => "3",
-            false => "2",
-        };
-        settings.entry("workload.revision".to_owned()).or_insert_with(|| revision.to_owned());
-    }
     if rereads {
         settings.entry("workload.reread".to_owned()).or_insert_with(|| "true".to_owned());
     }

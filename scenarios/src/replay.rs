@@ -2,7 +2,7 @@
 
 mod host;
 
-pub use host::{FILE, keep_kernel, relocate};
+pub use host::{FILE, relocate};
 
 use crate::error::ScenarioError;
 use crate::runner::{self, Options, RunReport};
@@ -88,14 +88,13 @@ pub fn find(path: &str, store: &Store, stack: &dyn Stack) -> Result<Recorded, Sc
         }
     };
     let bytes = library::read_file(&file)?;
-    let mut plan = host::located(plan_file::read(&bytes, &file.display().to_string(), stack)?);
+    let plan = host::located(plan_file::read(&bytes, &file.display().to_string(), stack)?);
     let summary = match run.summary() {
         Ok(summary) => summary,
         // Other plans can be in any folder.
         Err(_) if is_plan => return Ok(Recorded { plan, run: None }),
         Err(error) => return Err(error),
     };
-    keep_kernel(&mut plan, &run);
     // Compare the file's text, since this version may write plans differently.
     let unedited = summary.plan_digest == store::digest_of_plan(&bytes);
     Ok(Recorded { plan, run: unedited.then_some((run, summary)) })

@@ -9,15 +9,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// The number of the built-in client that writes to programs after the faults.
 pub const LAST_CLIENT: u32 = u32::MAX;
 
-/// The request and the reason in the message of a [`Fact::Failure`].
-#[deprecated(note = "match `Fact::Failure`")]
-pub fn noted_failure(text: &str) -> Option<(Id, &str)> {
-    let Fact::Failure { id, detail, .. } = (Fact::Note { text: text.to_owned() }).migrated() else {
-        return None;
-    };
-    Some((id, text[text.len() - detail.len()..].trim()))
-}
-
 /// What keeps a run from serving requests.
 #[derive(Default)]
 pub(crate) struct Obstacles {
@@ -99,15 +90,6 @@ impl Obstacles {
             _ => "no request was sent: name a `client` in `[workload]`, or run your own".to_owned(),
         }
     }
-}
-
-/// The reason in the message of a [`Fact::InvalidFact`].
-#[deprecated(note = "match `Fact::InvalidFact`")]
-pub fn invalid_fact(text: &str) -> Option<&str> {
-    let Fact::InvalidFact { why, .. } = (Fact::Note { text: text.to_owned() }).migrated() else {
-        return None;
-    };
-    text.matches(why.as_str()).next()
 }
 
 /// The requests of a run that didn't succeed, or only after a failure.

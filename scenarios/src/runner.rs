@@ -199,13 +199,6 @@ impl RunReport {
             programs: std::collections::BTreeMap::new(),
         }
     }
-
-    /// The deprecated name of [`summary`](Self::summary).
-    #[deprecated(note = "renamed to `summary`")]
-    #[doc(hidden)]
-    pub fn capsule(&self) -> RunSummary {
-        self.summary()
-    }
 }
 
 /// By kind of fault and role: number of nodes hit.

@@ -251,15 +251,6 @@ pub fn within<T>(
     })
 }
 
-/// Calls `run`, and sets `stop` once the process has grown by most of the memory that the machine had to spare. Returns by how many
-/// bytes, if it did.
-#[deprecated(note = "use `within`")]
-pub fn within_memory<T>(stop: &AtomicBool, run: impl FnOnce() -> T) -> (T, Option<u64>) {
-    let budget = Budget::of_host();
-    let (result, cut) = within(budget, stop, &|| false, run);
-    (result, cut.map(|_| budget.memory_bytes))
-}
-
 /// The memory that the machine and the process's container have to spare; all if the system doesn't report it.
 fn available_bytes() -> u64 {
     let read = |path: &str| std::fs::read_to_string(path).unwrap_or_default();

@@ -22,10 +22,6 @@ use std::sync::{LazyLock, Mutex, PoisonError};
 pub const DEFAULT_STORE: &str = "target/hogwash";
 /// Version of run summaries.
 pub const SUMMARY_VERSION: u32 = 1;
-/// The deprecated name of [`SUMMARY_VERSION`].
-#[deprecated(note = "renamed to `SUMMARY_VERSION`")]
-#[doc(hidden)]
-pub const CAPSULE_VERSION: u32 = SUMMARY_VERSION;
 
 const PLAN: &str = "plan.toml";
 const HISTORY: &str = "history.bin";
@@ -158,11 +154,6 @@ impl RunSummary {
         laws.map(|(law, _)| law.as_str())
     }
 }
-
-/// The deprecated name of [`RunSummary`].
-#[deprecated(note = "renamed to `RunSummary`")]
-#[doc(hidden)]
-pub type Capsule = RunSummary;
 
 /// A violation with its law and fingerprint.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -492,16 +483,6 @@ impl StoredRun {
     /// If the file is missing, invalid or of another version.
     pub fn summary(&self) -> Result<RunSummary, ScenarioError> {
         read_json(&self.folder.join(SUMMARY), SUMMARY_VERSION, "replay its plan")
-    }
-
-    /// The deprecated name of [`summary`](Self::summary).
-    ///
-    /// # Errors
-    /// Those of [`summary`](Self::summary).
-    #[deprecated(note = "renamed to `summary`")]
-    #[doc(hidden)]
-    pub fn capsule(&self) -> Result<RunSummary, ScenarioError> {
-        self.summary()
     }
 
     /// The trace of random draws, if stored.

@@ -64,9 +64,6 @@ pub struct Coverage {
     pub marks: BTreeMap<&'static str, u64>,
     /// Situations, and the simulated nanoseconds when each first occurred.
     pub situations: BTreeMap<Situation, u64>,
-    /// Simulated nanoseconds of the second, fourth, eighth … occurrence of each situation that has them. For `fuzz --guide`.
-    #[doc(hidden)]
-    pub repeats: BTreeMap<Situation, Vec<u64>>,
     /// How often a fault of each kind hit a node of each role.
     pub faults: BTreeMap<(&'static str, String), u64>,
     /// Files of the machine that unedited programs ran: programs and libraries.

@@ -12,9 +12,7 @@ pub use crate::file_pattern::FilePattern;
 pub use crate::simulated::faults::{at_call, at_call_on, has_commands, next_command, waits_for_calls};
 pub use crate::trigger::call::{CALLS, CALLS_OF_CONNECTIONS, CALLS_OF_FILES, Call, RARE_CALL};
 pub use crate::trigger::member::{Leaders, Member};
-pub use crate::trigger::{
-    After, Cause, Cause as TriggerEvent, LEADER_OF, Load, Sequence, Trigger, WHERE_IT_HAPPENED,
-};
+pub use crate::trigger::{After, Cause, LEADER_OF, Load, Sequence, Trigger, WHERE_IT_HAPPENED};
 pub use common::{Chance, Links, On, OnChance, Share};
 pub use kind::{Field, Group, Hits, Kind, Outage, Range, Text};
 pub use kinds::*;

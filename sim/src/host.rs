@@ -96,14 +96,6 @@ pub fn is_other_user() -> bool {
     user() != *OWN
 }
 
-/// The line of `/etc/passwd` for the user who runs hogwash, unless that is root. Up to 0.7.0, programs ran as that user.
-pub fn own_account() -> Option<String> {
-    let [user, group] = Some(*OWN).filter(|[user, _]| *user != 0)?;
-    let known = std::fs::read_to_string("/etc/passwd").unwrap_or_default();
-    let line = known.lines().find(|line| ids_of(line) == Some(*OWN));
-    Some(line.map_or_else(|| format!("user:x:{user}:{group}::/tmp:/bin/sh"), str::to_owned))
-}
-
 /// The [`user`]'s line of `/etc/passwd`. It has no name if there was none.
 pub fn account() -> String {
     PINNED.with_borrow(|pinned| pinned.user.as_ref().map_or(ROOT, |(line, _)| line).to_owned())

@@ -70,10 +70,3 @@ pub use simulated::{cpu, fs, inspect, memory, net, node, task, time, world};
 
 /// Whether this build is simulated, and not live.
 pub const IS_SIMULATED: bool = cfg!(not(live));
-
-/// The deprecated name of [`rpc`].
-#[deprecated(note = "renamed to `rpc`")]
-#[doc(hidden)]
-pub mod talk {
-    pub use crate::rpc::{call as ask, serve as answer};
-}

@@ -237,24 +237,5 @@ fn at<T: Clone>(list: &[T], index: u64) -> Result<T, Malformed> {
     list.get(index).cloned().ok_or(Malformed::Number)
 }
 
-/// The deprecated name of [`Divergence`].
-#[deprecated(note = "renamed to `Divergence`")]
-#[doc(hidden)]
-pub type Parting = Divergence;
-/// The deprecated name of [`DrawDivergence`].
-#[deprecated(note = "renamed to `DrawDivergence`")]
-#[doc(hidden)]
-pub type ChanceParting = DrawDivergence;
-
-/// The deprecated name of [`divergence`].
-///
-/// # Errors
-/// As [`divergence`].
-#[deprecated(note = "renamed to `divergence`")]
-#[doc(hidden)]
-pub fn parting(first: &[u8], second: &[u8]) -> Result<Option<Divergence>, Malformed> {
-    divergence(first, second)
-}
-
 #[cfg(test)]
 mod tests;

@@ -33,9 +33,6 @@ pub const BLOBS_PORT: u16 = 73;
 
 /// Timeout for a replica's answer.
 pub const TIMEOUT: Duration = Duration::from_millis(1_500);
-/// The deprecated name of [`TIMEOUT`].
-#[deprecated(note = "use `TIMEOUT`")]
-pub const PATIENCE: Duration = TIMEOUT;
 
 /// A blob that another replica has may still be on its way here; wait this long before fetching it.
 const REPAIR_DELAY: Duration = Duration::from_secs(2);

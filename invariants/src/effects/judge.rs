@@ -1,6 +1,6 @@
 //! Compares what has changed in a round with what its requests must change.
 
-use super::orders::{Orders, Race};
+use super::released::{Orders, Race};
 use super::{Breach, Damage, FAILURE_RECORD, Total, signed};
 use crate::storm;
 use sim::history::{Fact, FailureKind, Id, Limit, Manner};

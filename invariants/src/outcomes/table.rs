@@ -225,11 +225,10 @@ impl Case<'_> {
 
     /// A column may refer to old and new rows of several tables. The ID of a new one escapes the mask if it equals an old one's.
     fn is_equal_by_chance(&self) -> bool {
-        self.evidence.comparison.context.allows_equal_ids
-            && self.value.is_some_and(|Value { found, expected, .. }| {
-                expected.as_deref() == Some(VOLATILE)
-                    && found.as_deref().is_some_and(|found| self.evidence.has_generated(found))
-            })
+        self.value.is_some_and(|Value { found, expected, .. }| {
+            expected.as_deref() == Some(VOLATILE)
+                && found.as_deref().is_some_and(|found| self.evidence.has_generated(found))
+        })
     }
 
     /// Beside other effects or after a failure, a key that expires is a cache or a lock.

@@ -84,14 +84,13 @@ fn a_new_id_may_equal_an_old_one_of_another_table_but_not_be_replaced_by_it() {
         let events = [format!("kind=post entity={event}"), "kind=tag entity=11".to_owned()];
         [added("posts", &format!("id={post}")), added("events", &events[0]), added("events", &events[1])]
     };
-    let class = |post: &str, allows_equal_ids: bool| {
+    let class = |post: &str| {
         let references = vec![reference(&[200, 200], &rows("#", "#"))];
-        let mut race = comparison(Disturbance::Race, outcome(&[200, 200], &rows(post, "11")), references);
-        race.context.allows_equal_ids = allows_equal_ids;
+        let race = comparison(Disturbance::Race, outcome(&[200, 200], &rows(post, "11")), references);
         graded(&race).map(|(class, _)| class)
     };
-    assert_eq!(class("11", true), Some(Class::Note));
-    assert_eq!([class("12", true), class("11", false)], [Some(Class::WrongResult); 2]);
+    assert_eq!(class("11"), Some(Class::Note));
+    assert_eq!(class("12"), Some(Class::WrongResult));
 }
 
 #[test]

@@ -17,10 +17,6 @@ use super::models::Interval;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// Renamed to [`ClaimVerdict`].
-#[deprecated(note = "renamed to `ClaimVerdict`")]
-pub type Verdict = ClaimVerdict;
-
 /// A review's answer.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]

@@ -141,12 +141,6 @@ pub fn hours_below(seen: &[Seen<'_>], confidence: f64, run_hours: f64) -> Figure
     })
 }
 
-/// Hours per year with at least `failures` nodes of `role` down at once, if all faults make nodes fail.
-#[deprecated(note = "use `hours_with` and `Outcome::share_down`")]
-pub fn replicas_down_hours(seen: &[Seen<'_>], confidence: f64, role: &str, failures: u32) -> Figure {
-    hours_with(seen, confidence, |_, outcome| outcome.share_down(role, failures))
-}
-
 /// Hours per year, of which an outcome counts the given `share`.
 pub fn hours_with(seen: &[Seen<'_>], confidence: f64, share: impl Fn(&Seen<'_>, &Outcome) -> f64) -> Figure {
     hours(seen, confidence, 0.0, share)

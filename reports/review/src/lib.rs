@@ -14,8 +14,6 @@ pub mod answer;
 pub mod batch;
 pub mod calc;
 #[cfg(not(live))]
-pub mod cluster;
-#[cfg(not(live))]
 pub mod compose;
 #[cfg(not(live))]
 pub mod deployed;

@@ -50,16 +50,6 @@ pub fn stamped(answers: &[Answer], call: &str, stamp: Option<&Stamp>, notes: &[S
     })
 }
 
-/// The page of 0.6.0's summary for `system`. `command` makes it again, and `notes` say what was left out.
-pub fn of_cluster(system: &str, answer: &crate::cluster::Answer, command: &str, notes: &[String]) -> String {
-    document(system, |body| {
-        body.leaf("h1", &[], format!("{system}: reliability review"));
-        body.leaf("pre", &[("class", &"scroll")], crate::cluster::lines(answer).join("\n"));
-        body.element("p", &[], |line| line.leaf("code", &[], command));
-        list(body, notes);
-    })
-}
-
 fn sections(body: &mut Markup, answer: &Answer, call: &str) {
     head::way(body, answer);
     claims(body, answer, call);

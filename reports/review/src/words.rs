@@ -11,8 +11,6 @@ mod summary;
 pub use super::answer::COLUMNS;
 pub use claims::{cell, definition, exact_frequencies, interrupted, notes, sentence, verdict};
 pub use figure::{brief, figure};
-#[expect(deprecated, reason = "they were released here")]
-pub use figure::{in_full, signed, told};
 pub use grounds::{needs, some_names};
 pub use mitigations::{best_value, change};
 pub use screen::screen;

@@ -233,7 +233,7 @@ fn sort(path: &Path) -> Result<Sort, ScenarioError> {
     // By lines, so that a file with a syntax error is reported.
     Ok(if has(&["version ", "version="]) && has(&["node ", "node=", "[[node]]"]) {
         Sort::Plan
-    } else if has(&["[[claim]]", "[[initiating-event]]"]) || is_project_file(path) {
+    } else if has(&["[[claim]]", "[[initiating-event]]"]) || crate::compose::is_project_file(path) {
         Sort::Other
     } else if has(&["[nodes", "nodes ", "nodes.", "[workload", "workload ", "workload.", "[[fault]]"]) {
         Sort::Scenario
@@ -248,12 +248,7 @@ fn regression(path: &Path, stack: &dyn Stack) -> Result<Option<Plan>, ScenarioEr
     if library::is_of_another_stack(&text, stack) {
         return Ok(None);
     }
-    let mut plan = plan_file::read(&text, &path.display().to_string(), stack)?;
-    scenarios::replay::keep_kernel(
-        &mut plan,
-        &scenarios::store::StoredRun { folder: path.with_file_name("") },
-    );
-    Ok(Some(plan))
+    plan_file::read(&text, &path.display().to_string(), stack).map(Some)
 }
 
 /// Whether `name` matches `pattern`, or is in the folder or area that it names. A pattern or a file without a folder matches in any.
@@ -276,16 +271,6 @@ fn matches(pattern: &str, text: &str) -> bool {
             && (fits(&pattern.replace("**", "*")) || fits(&pattern.replace("**", "*/**/*")))
     };
     pattern == text || fits(pattern) || is_within_name()
-}
-
-#[cfg(not(hogwash_lean))]
-fn is_project_file(path: &Path) -> bool {
-    import::ProjectFile::is_at(path)
-}
-
-#[cfg(hogwash_lean)]
-fn is_project_file(_: &Path) -> bool {
-    false
 }
 
 #[cfg(test)]

@@ -76,10 +76,9 @@ fn read(program: &Program, path: &Path) -> Result<Valid, ScenarioError> {
     let has = |start: &str| lines().any(|line| line.starts_with(start));
     // A table or a script of a scenario can have this word too.
     let mut first = lines().take_while(|line| !line.starts_with('[') && !line.starts_with("name"));
-    #[cfg(not(hogwash_lean))]
-    if import::ProjectFile::is_at(path) {
-        return import::ProjectFile::read(path, stack)
-            .map(|_| Valid { what: "project file", digests: BTreeMap::new() });
+    if crate::compose::is_project_file(path) {
+        return crate::compose::check_project_file(program, path)
+            .map(|()| Valid { what: "project file", digests: BTreeMap::new() });
     }
     if has("[[claim]]") || has("[[initiating-event]]") {
         Review::parse(&bytes, &origin, stack).map(|_| Valid { what: "review", digests: BTreeMap::new() })

@@ -18,9 +18,10 @@ pub use runs::*;
 pub use serve::*;
 #[cfg(not(live))]
 pub use stored::*;
-#[cfg(not(any(live, hogwash_lean)))]
 pub(crate) use values::{duration, setting};
 
+#[cfg(not(live))]
+pub use super::applications::ApplicationVerb;
 pub use crate::options::{Color, Common, MessageFormat};
 use clap::{Parser, Subcommand};
 
@@ -48,42 +49,10 @@ Exit codes: 0 all held, or failed as expected · 1 violation · 2 usage or scena
 #[derive(Debug, Subcommand)]
 #[cfg_attr(not(live), expect(clippy::large_enum_variant, reason = "there is only one"))]
 pub enum Verb {
-    /// Write hogwash.toml, which tells all commands how this repository is built and run, and start the system once
-    #[cfg(not(any(live, hogwash_lean)))]
-    #[command(after_help = "\
-Examples:
-  hogwash init --pull
-  hogwash init deploy/compose.yaml --ci
-
-It never replaces a file. Without a terminal, it marks what it would ask, and exits with 2.")]
-    Init(crate::commands::survive::init::InitArgs),
-    /// Ask what a system survives: faults of each part, alone and together
-    #[cfg(not(any(live, hogwash_lean)))]
-    #[command(after_help = "\
-Examples:
-  hogwash survive docker-compose.yml --build
-  hogwash survive my-system.toml --only \"loses power\"
-  hogwash survive my-system.toml --baseline answers.jsonl --markdown comment.md
-
-An interrupted survey continues with the same command.")]
-    Survive(crate::commands::survive::SurviveArgs),
-    /// Send an application's requests once: say what works, why the rest fails, and what none reaches; exit 1 if one fails
-    #[cfg(not(any(live, hogwash_lean)))]
-    #[command(after_help = "\
-Examples:
-  hogwash record
-  hogwash record --proxy
-  hogwash record --proxy http://localhost:3000 -- npx playwright test
-  hogwash record compose.yaml --output requests.hurl
-  hogwash record --set workload.description=requests.hurl --json recording.jsonl")]
-    Record(crate::commands::survive::record::RecordArgs),
-    /// Write a scenario file for the services of a compose file, or for Kubernetes manifests
-    #[cfg(not(any(live, hogwash_lean)))]
-    #[command(after_help = "\
-Examples:
-  hogwash import docker-compose.yml
-  hogwash import docker-compose.yml --output shop.toml --profile workers")]
-    Import(crate::commands::import::ImportArgs),
+    /// The commands that need the importers.
+    #[cfg(not(live))]
+    #[command(flatten)]
+    Application(ApplicationVerb),
     /// Run one scenario once
     #[cfg(not(live))]
     #[command(after_help = "\
@@ -174,22 +143,6 @@ Examples:
 Examples:
   hogwash compare swarm-power-seed3 latest")]
     Compare(CompareArgs),
-    /// Review a reliability claim such as P^N < R: what it is worth with shared causes, and what would help
-    #[cfg(not(any(live, hogwash_lean)))]
-    #[command(after_help = "\
-Examples:
-  hogwash review queue
-  hogwash review reports/review/reviews/region.toml
-  hogwash review my-review.toml --seeds 100 --message-format json")]
-    Review(ReviewArgs),
-    /// The commands that a lean build refuses
-    #[cfg(all(hogwash_lean, not(live)))]
-    #[command(name = "survive", aliases = ["init", "record", "import", "review"], hide = true, disable_help_flag = true)]
-    LeftOut {
-        /// Their arguments
-        #[arg(allow_hyphen_values = true)]
-        arguments: Vec<String>,
-    },
     /// Compute a reliability model; without a name, list all models
     #[command(after_help = "\
 Examples:

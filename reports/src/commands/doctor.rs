@@ -1,6 +1,6 @@
 //! `hogwash doctor`: what this host can run, what the repository here needs, and what to do about the rest.
 
-#[cfg(not(hogwash_lean))]
+#[cfg_attr(hogwash_lean, path = "../lean/repository.rs")]
 mod repository;
 
 use crate::exit::Exit;
@@ -63,10 +63,7 @@ pub(crate) fn print_seccomp() -> Exit {
 
 pub(crate) fn doctor(program: &Program) -> Exit {
     let checks = checks();
-    #[cfg(not(hogwash_lean))]
     let of_repository = repository::checks(program);
-    #[cfg(hogwash_lean)]
-    let of_repository: [Check; 0] = [];
     let all = checks
         .iter()
         .map(|check| ("host", check))

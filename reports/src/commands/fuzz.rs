@@ -36,7 +36,8 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         return around::around(program, arguments);
     }
     let selection = select(program, arguments)?;
-    let (started, batch) = prepared(program, arguments, selection)?;
+    let started = started(arguments, &selection)?;
+    let batch = batch(program, arguments, selection, started.seed_of_commit)?;
     show_software(program, &batch);
     if let Some(url) = &arguments.publish {
         remote::fetch(url, &program.common.store)?;
@@ -146,27 +147,7 @@ fn select(program: &Program, arguments: &FuzzArgs) -> Result<Selection> {
     if wanted.is_empty() && !selection.scenarios.is_empty() && !program.common.quiet {
         eprintln!("these are hogwash's own scenarios: name your files or their folder to test your system");
     }
-    if arguments.guide {
-        eprintln!(
-            "warning: `--guide` is deprecated and has no effect: guided search found no more bugs than plain search"
-        );
-    }
     Ok(selection)
-}
-
-/// The batch, whose programs run as the calling user if those of a file refuse root.
-fn prepared(program: &Program, arguments: &FuzzArgs, selection: Selection) -> Result<(Started, Batch)> {
-    let mut started = started(arguments, &selection)?;
-    let mut batch = batch(program, arguments, selection, started.seed_of_commit)?;
-    let mut own =
-        batch.targets.iter().filter(|target| scenarios::library::file(&target.scenario.name).is_none());
-    let account = own.find_map(|Target { scenario, variant }| {
-        let plan = planner::plan(scenario, program.stack.as_ref(), variant.as_deref(), 0, &batch.overrides);
-        crate::run::account::fallback(program, &plan.ok()?)
-    });
-    started.set.extend(account.clone());
-    batch.overrides.extend(account);
-    Ok((started, batch))
 }
 
 fn overrides(arguments: &FuzzArgs) -> Vec<(String, String)> {
@@ -209,8 +190,6 @@ fn batch(
         base: seed_of_commit.unwrap_or(arguments.base),
         seeds: arguments.seeds,
         shard: arguments.shard,
-        #[expect(deprecated, reason = "the field must be given")]
-        guide: false,
         overrides: overrides(arguments),
         jobs: program.jobs(arguments.jobs),
         time_limit: arguments.time_limit.map(Duration::from_nanos),
@@ -341,7 +320,7 @@ fn finished(
         "without-fault": summary.without_fault, "sweeps": how.sweeps,
         "partitions": summary.partitions, "minorities-asked": summary.minorities_asked,
         "longest-outage": report.longest.as_ref().map(|(outage, _)| crate::forms::json::outage(*outage)), "sim-ns": summary.sim_ns,
-        "wall-ns": summary.wall_ns, "guided": summary.guided, "situations": summary.situations,
+        "wall-ns": summary.wall_ns, "guided": summary.guided, 
         "timed-out": summary.timed_out, "not-tried": how.left, "lost": summary.lost, "interrupted": summary.interrupted})
 }
 

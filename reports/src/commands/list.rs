@@ -30,8 +30,8 @@ pub(crate) fn list(program: &Program, arguments: &ListArgs) -> Result<Exit> {
         println!("{:#}", reference::schema_of(&keys, "a hogwash review"));
         return Ok(Exit::Success);
     }
-    if let Some(query) = &arguments.gallery {
-        return search(program, query);
+    if arguments.gallery.is_some() || !arguments.words.is_empty() {
+        return search(program, &arguments.gallery.clone().unwrap_or_else(|| arguments.words.join(" ")));
     }
     let scenarios = library::all(program.stack.as_ref())?;
     if program.json() {

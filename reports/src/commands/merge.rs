@@ -10,15 +10,12 @@ use anyhow::{Context as _, Result, ensure};
 use scenarios::fuzz::{MergeError, merge as shards, sweep};
 use scenarios::store::Store;
 use sim::text::counted;
-#[cfg(not(hogwash_lean))]
-use survive::shards::Found;
 
 pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
     let stores = (1..).zip(&arguments.stores).map(|(number, store)| at_hand(program, number, store));
     let stores = stores.collect::<Result<Vec<Store>>>()?;
-    #[cfg(not(hogwash_lean))]
-    if let Some(found) = Found::in_stores(&stores).filter(|_| arguments.batch.is_none()) {
-        return super::survive::shards::merge(program, arguments, found);
+    if let Some(merged) = super::applications::merge_survey(program, arguments, &stores) {
+        return merged;
     }
     ensure!(
         [&arguments.json, &arguments.markdown, &arguments.html].iter().all(|path| path.is_none()),

@@ -33,11 +33,7 @@ pub(crate) fn replay(program: &Program, arguments: &ReplayArgs) -> Result<Exit> 
     let store = if is_changed { program.store().keeping_plans() } else { program.store() };
     let path = arguments.run.to_str().context("the path is not UTF-8")?;
     let mut recorded = replay::find(path, &store, program.stack.as_ref())?;
-    #[cfg(not(hogwash_lean))]
-    let own_files = [program.common.store.clone()];
-    #[cfg(not(hogwash_lean))]
-    let _checkouts =
-        import::change::Checkout::restore(&mut recorded.plan, &own_files, &|line| eprintln!("{line}"))?;
+    let _checkouts = crate::compose::restore_checkouts(program, &mut recorded.plan)?;
     recorded.plan = scenarios::planner::overridden(&recorded.plan, program.stack.as_ref(), &arguments.set)?;
     if let Some(until_ns) = arguments.until {
         return stand(program, &recorded.plan, until_ns);
@@ -130,7 +126,6 @@ fn words(recorded: &Recorded, replayed: &Replay, is_changed: bool) -> Vec<String
     match &replayed.comparison {
         Comparison::Nothing => {
             words.push("there is no stored run to compare with".to_owned());
-            words.extend(other_clients(recorded));
         }
         Comparison::Same => words.push(format!("same history: digest {}", &replayed.report.digest[..16])),
         Comparison::Different { .. } if is_changed => {
@@ -141,7 +136,7 @@ fn words(recorded: &Recorded, replayed: &Replay, is_changed: bool) -> Vec<String
             let now = &replayed.report.digest;
             words.push(format!("DIFFERENT history: recorded digest {digest}, now {now}"));
             let moved = replayed_elsewhere(&recorded.plan, &replayed.report);
-            words.push(if let Some(advice) = other_clients(recorded) {
+            words.push(if let Some(advice) = other_release(recorded) {
                 advice
             } else if replayed.changed.iter().any(|(what, ..)| *what == replay::FILE) {
                 "the files named above differ: the same history needs the recorded ones".to_owned()
@@ -165,35 +160,12 @@ fn words(recorded: &Recorded, replayed: &Replay, is_changed: bool) -> Vec<String
     words
 }
 
-/// Which release replays a plan whose clients send other requests today, and how to get a new run.
-fn other_clients(Recorded { plan, run }: &Recorded) -> Option<String> {
-    let setting = |name| plan.settings.get(name).map_or("", String::as_str);
-    let has_old_lesson = serde_json::from_str::<Value>(setting(effects::LEARNED))
-        .is_ok_and(|json| json.get("behaviours").is_some());
-    let stored_by = run.as_ref().map(|(_, summary)| summary.provenance.hogwash.as_str());
-    let is_rehearsal = !setting(effects::CHANGE).is_empty();
-    // Since then, a rehearsal's run has a command.
-    if is_rehearsal && setting(effects::LEARNED).is_empty() {
-        return Some("this run replays with hogwash 0.8.0, which made all stages in one run; for a new run, use `survive --from`".to_owned());
-    }
-    let version = stored_by
-        .or(has_old_lesson.then_some("0.6.0"))
-        .filter(|version| *version != env!("CARGO_PKG_VERSION"))?;
-    let searches =
-        ["workload.pages", "workload.http-create"].into_iter().all(|name| setting(name).is_empty());
-    let has_changed = match setting("workload.client") {
-        _ if is_rehearsal && version == "0.9.0" => {
-            return Some("this run replays with hogwash 0.9.0, which judged changes by other rules; for a new run, use `survive --from`".to_owned());
-        }
-        effects::CLIENT => version == "0.6.0" || version == "0.7.0" && !setting(effects::AIMS).is_empty(),
-        "web" => ["0.6.0", "0.7.0"].contains(&version) && searches,
-        _ => false,
-    };
-    let again = match plan.variant.as_ref().filter(|_| has_old_lesson) {
-        Some(question) => format!("use `survive --only {}`", sim::text::quoted(question)),
-        None => "run its scenario again".to_owned(),
-    };
-    has_changed.then(|| format!("this run replays with hogwash {version}, whose clients sent other requests; for a new run, {again}"))
+/// Says which release made the run, if that is another. Its plan runs on today's model.
+fn other_release(Recorded { run, .. }: &Recorded) -> Option<String> {
+    let version = &run.as_ref()?.1.provenance.hogwash;
+    (version != env!("CARGO_PKG_VERSION")).then(|| {
+        format!("hogwash {version} made this run, and its plan now runs on a newer model: only that release gives the same history")
+    })
 }
 
 /// The folder in which `plan` was recorded, if that is another, and the run has used files in this one.

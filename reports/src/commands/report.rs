@@ -15,7 +15,6 @@ use crate::run::past::PastRun;
 use crate::run::path::{last_ns, paths};
 use crate::run::reproduce::Reproduce;
 use crate::run::witness::DIFFERS;
-#[cfg(not(hogwash_lean))]
 use crate::survive::kept;
 use anyhow::{Context, Result, bail};
 use invariants::Verdict;
@@ -29,10 +28,8 @@ use std::io::{IsTerminal, Write};
 use std::path::Path;
 
 pub(crate) fn report(program: &Program, arguments: &ReportArgs) -> Result<Exit> {
-    #[cfg(not(hogwash_lean))]
     let wants_page =
         arguments.format == ReportFormat::Html && !arguments.check && arguments.request.is_none();
-    #[cfg(not(hogwash_lean))]
     if let Some(page) =
         kept::latest(&program.common.store).filter(|_| wants_page && arguments.run == "latest")
     {

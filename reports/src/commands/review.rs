@@ -49,8 +49,6 @@ struct Reviewed {
     /// The command that makes it again, without the flags that only reviews have.
     command: String,
     notes: Vec<String>,
-    /// The JSON line that releases before had for manifests.
-    released: Option<review::cluster::Answer>,
     /// The exit code for runs without an outcome, unless the system is to blame.
     trouble: Option<Exit>,
     /// The number of claims that only the guessed time of a restore misses. They don't change the exit code.
@@ -235,10 +233,6 @@ fn show(program: &Program, reviewed: &Reviewed, stamp: &Stamp, page: &Path) -> R
         }
         println!("the page: {}", page.display());
         return Ok(());
-    }
-    if let (Some(review), [first, ..]) = (&reviewed.released, &reviewed.answers[..]) {
-        let kind = "cluster-review-finished";
-        println!("{}", json!({"v": 1, "type": kind, "system": first.review, "page": page, "review": review}));
     }
     for answer in &reviewed.answers {
         let mut line = json!({"v": 1, "type": "review-finished", "page": page, "stamp": stamp});

@@ -7,7 +7,6 @@ use crate::exit::Exit;
 use crate::forms::ledger;
 use crate::interrupt;
 use crate::program::Program;
-use crate::run::account;
 use crate::run::conclusion::RunVerdict;
 use crate::run::costs;
 use crate::run::happened::{Happened, HappenedObserver};
@@ -20,7 +19,6 @@ use crate::run::sharing::{Sharing, SharingObserver};
 use anyhow::{Result, bail};
 use invariants::{Verdict, recovers};
 use programs::costs::Meter;
-use scenarios::expectation::Judgement;
 use scenarios::runner::{LawReport, Options, RunReport, Until};
 use scenarios::sandbox::{self, Budget, Cut};
 use scenarios::{ScenarioError, library, planner, runner};
@@ -52,18 +50,10 @@ pub(crate) fn run(program: &Program, arguments: &RunArgs) -> Result<Exit> {
     if let Some(exit) = costs::measure_if_missing(program, &scenario, variant, &overrides, &stop)? {
         return Ok(exit);
     }
-    let mut plan = planner::plan(&scenario, program.stack.as_ref(), variant, arguments.seed, &overrides)?;
+    let plan = planner::plan(&scenario, program.stack.as_ref(), variant, arguments.seed, &overrides)?;
     let until = if arguments.until_broken { Until::AnyBroken } else { Until::Ended };
     let run = |plan: &Plan| Watched::run(program, plan, arguments.check_determinism, until, Some(&stop));
     let mut watched = run(&plan)?;
-    if watched.report.has(Judgement::Unexpected)
-        && !stop.load(Ordering::Relaxed)
-        && let Some((key, account)) = account::fallback(program, &plan)
-    {
-        watched.discard();
-        plan.settings.insert(key, account);
-        watched = run(&plan)?;
-    }
     // Built-in scenarios, and those that say what they expect, have the same result on every host.
     let is_open =
         library::file(&arguments.scenario).is_none() && plan.expect.is_empty() && !plan.faults.is_empty();

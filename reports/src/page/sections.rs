@@ -17,7 +17,6 @@ use crate::run::path::{self, Path};
 use crate::run::requests::brings_own_clients;
 use crate::run::words::{self, brief, moment};
 use crate::run::{cause, failures};
-#[cfg(not(hogwash_lean))]
 use crate::survive::diagram;
 use render::markup::Markup;
 use sim::history::Id;
@@ -78,7 +77,6 @@ fn header(page: &Page<'_>, data: &Data<'_>, found: &[Analysis], markup: &mut Mar
     let held = all_held && data.nothing_served.is_none() && data.laws.iter().any(|law| law.verdict == "held");
     let (class, sign) = match (broken, held) {
         // A run may miss a survey's target, though it breaks no law.
-        #[cfg(not(hogwash_lean))]
         _ if !page.findings.is_empty() => ("verdict bad", "✗ "),
         (true, _) => ("verdict bad", "✗ "),
         (false, true) => ("verdict good", "✓ "),
@@ -86,7 +84,6 @@ fn header(page: &Page<'_>, data: &Data<'_>, found: &[Analysis], markup: &mut Mar
     };
     markup.leaf("p", &[("class", &"title")], page.run.title());
     markup.leaf("h1", &[("class", &class), ("id", &"verdict")], format!("{sign}{}", page.headline(data)));
-    #[cfg(not(hogwash_lean))]
     page.findings.iter().enumerate().for_each(|(index, story)| diagram::section(markup, story, index > 0));
     overview::draw(page, data, markup);
     analyses::leads(found, markup);

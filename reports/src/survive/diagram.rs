@@ -3,7 +3,8 @@
 use super::story::{conclusions, skipped};
 use crate::run::past::PastRun;
 use render::markup::Markup;
-use survive::story::{FILE, Kind, Step, Story, Weight};
+pub(crate) use survive::story::Story;
+use survive::story::{FILE, Kind, Step, Weight};
 
 pub(crate) const STYLE: &str = include_str!("diagram.css");
 

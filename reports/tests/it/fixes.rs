@@ -115,7 +115,7 @@ fn pause(at: u32, length: u32) -> String {
 }
 
 #[test]
-fn a_client_stays_with_a_node_that_is_cut_off_unless_the_plan_is_older() {
+fn a_client_stays_with_a_node_that_is_cut_off_also_in_the_plan_of_an_earlier_release() {
     needs_programs!();
     let cut = fault(3, 4, "cut = { from = 'follower-of=db', to = 'role=db' }");
     let folder = Folder::new(&format!("{CLUSTER}leader = '[ $(uname -n) = db-1 ]'{cut}"), STORE);
@@ -124,8 +124,8 @@ fn a_client_stays_with_a_node_that_is_cut_off_unless_the_plan_is_older() {
     let run = folder.json("run x.toml --set db.env=STALE=1", 1).pop().unwrap();
     assert_eq!(run["verdicts"]["linearizable"], "violated");
     let plan = std::fs::read_to_string(folder.0.path().join(run["plan"].as_str().unwrap())).unwrap();
-    folder.write("old.toml", &plan.replace(r#", "workload.revision" = "2""#, ""));
-    folder.expect("replay old.toml", 0, &["no built-in client stayed with db-2"]);
+    folder.write("old.toml", &plan.replace("settings = { ", r#"settings = { "workload.revision" = "1", "#));
+    folder.expect("replay old.toml", 1, &["linearizable"]);
 }
 
 #[test]
@@ -186,27 +186,6 @@ fn a_search_minds_neither_expected_violations_nor_the_outages_of_its_longer_faul
     let folder = Folder::new(&format!("objectives.errors-for = '2s'\n{single}{}", pause(3, 1)), STORE);
     folder.expect("run x.toml", 0, &[]);
     folder.expect("fuzz latest --around --seeds 5", 0, &["the original run passes; 0 of"]);
-}
-
-#[test]
-fn a_run_that_was_stored_without_asynchronous_io_replays_without_it() {
-    needs_programs!();
-    let folder = Folder::watchdog("1s", "");
-    folder.write("db", &WATCHDOG.replace("took <=", "syscall(206, 1, &(long){0}) == 0 && took <="));
-    folder.compile();
-    folder.expect("run x.toml", 0, &[]);
-    folder.expect("replay latest", 0, &[]);
-    let run = folder.json("run x.toml --set workload.async-io=false", 1).pop().unwrap();
-    // The plans of 0.7.0 have no such setting.
-    let path = run["plan"].as_str().unwrap();
-    let plan = std::fs::read_to_string(folder.0.path().join(path)).unwrap();
-    let (before, after) = plan.split_once(r#""workload.async-io" = "false", "#).unwrap();
-    folder.write(path, &[before, after].concat());
-    folder.expect(&format!("fuzz {path} --store other"), 1, &["in time"]);
-    assert_eq!(
-        folder.json("replay latest", 1).iter().find_map(|line| line.get("digest")),
-        Some(&run["digest"])
-    );
 }
 
 #[test]

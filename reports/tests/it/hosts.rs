@@ -221,15 +221,3 @@ fn a_setup_is_kept_for_later_calls_without_its_secret() {
     host.expect(&["run", "x.toml", "--costs", "none"], 0, &[]);
     assert!(!host.expect(&["events", "latest", "--kind", "note"], 0, &["two"]).contains("=one"));
 }
-
-#[test]
-fn a_program_that_refuses_root_runs_as_the_calling_user() {
-    needs_programs!();
-    let place = Place::new();
-    let host = place.host("ann", sim::host::own_account().is_none().then_some(4321), &["tools"]);
-    write(&host.checkout.join("db.sh"), &format!("[ $(id -u) != 0 ] || exit 1\n{SCRIPT}"));
-    host.expect(&["run", "x.toml", "--costs", "none"], 0, &["db doesn't start as root", "HELD"]);
-    host.expect(&["fuzz", "x.toml", "--seeds", "1"], 0, &["db doesn't start as root"]);
-    write(&host.checkout.join("db.sh"), "exit 1");
-    assert!(!host.expect(&["run", "x.toml", "--costs", "none"], 1, &[]).contains("as root"));
-}

@@ -272,6 +272,13 @@ fn no_module_of_survive_imports_from_a_higher_layer() {
 }
 
 #[test]
+fn the_judge_enters_programs_through_one_module() {
+    let importing = sources("sim/programs/src").into_iter().filter(|(_, text)| text.contains("judge::"));
+    let files = Vec::from_iter(importing.map(|(path, _)| path));
+    assert_eq!(files, [root().join("sim/programs/src/judging.rs")]);
+}
+
+#[test]
 fn imports_are_found_in_every_form() {
     let text = "use crate::{a::{x, y}, b};\n// crate::x\nuse super::super::c::X;\nfn f() { super::x(crate::d::y(), z) }";
     let found = imported_modules(text, 2);

@@ -3,10 +3,8 @@
 #![expect(clippy::disallowed_methods, reason = "tests run programs of the machine")]
 
 use serde_json::Value;
-use sim::stack::Stack;
 use std::path::Path;
 use std::process::Command;
-use std::sync::Arc;
 
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files/kubernetes");
 
@@ -415,35 +413,6 @@ fn a_review_whose_runs_reach_their_limit_is_an_error_and_no_missed_claim() {
     std::fs::write(folder.path().join("spin.toml"), review).unwrap();
     let (code, said) = hogwash(folder.path(), &["review", "spin.toml", "--cpu-limit", "1s"]);
     assert!(code == Some(4) && said.contains("--cpu-limit"), "{code:?}: {said}");
-}
-
-#[test]
-fn the_events_of_a_review_can_be_tried_one_at_a_time() {
-    let stack: Arc<dyn Stack> = Arc::new(programs::Hosting::new(programs::Alone, Vec::new()));
-    let (folder, file) = (tempfile::tempdir().unwrap(), format!("{FILES}/way.yaml"));
-    hogwash(folder.path(), &["import", &file, "--output", "made.toml"]);
-    let scenario =
-        scenarios::library::find(folder.path().join("made.toml").to_str().unwrap(), stack.as_ref()).unwrap();
-    let plan = scenarios::planner::plan(&scenario, stack.as_ref(), None, 0, &[]).unwrap();
-    let mut system = survive::system::System {
-        stack: &stack,
-        plan: survive::system::prepared(plan),
-        store: scenarios::store::Store::new(folder.path()),
-        jobs: 1,
-        idle: Default::default(),
-        stop: Default::default(),
-        deadline: None,
-        budget: Default::default(),
-        unstored: Default::default(),
-        studied: Default::default(),
-    };
-    let Ok(start) = system.start(&|_| {}).unwrap() else { panic!("it doesn't serve") };
-    let events = system.events(&start);
-    let zone = events.iter().find(|event| event.name == "zone-lost").unwrap();
-    let loss = system.trial(&system.plan, &start, zone, 0).unwrap();
-    // One of three zones has the ledger, which stays down with it.
-    assert!(zone.places() == 3 && (0.33..0.34).contains(&loss.lasting_share), "{loss:?}");
-    assert!(loss.seconds > loss.lasted_seconds / 3.0, "{loss:?}");
 }
 
 #[test]

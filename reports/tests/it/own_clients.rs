@@ -164,11 +164,12 @@ fn connections_of_dead_peers_leak_unless_they_time_out() {
 #[test]
 fn equal_runs_get_no_warning_of_nondeterminism() {
     needs_programs!();
-    if Command::new("node").arg("--version").output().is_ok() {
-        let scenario = "duration = '1s'\nnodes.one = { once = true, run = 'node -e 1' }";
-        let (code, _, errors) = hogwash(scenario, &["run", "x.toml", "--check-determinism"]);
-        assert!(code == 0 && !errors.contains("nondeterminism"), "{errors}");
+    if Command::new("node").arg("--version").output().is_err() {
+        return crate::skip::skip("there is no node");
     }
+    let scenario = "duration = '1s'\nnodes.one = { once = true, run = 'node -e 1' }";
+    let (code, _, errors) = hogwash(scenario, &["run", "x.toml", "--check-determinism"]);
+    assert!(code == 0 && !errors.contains("nondeterminism"), "{errors}");
 }
 
 #[test]

@@ -1,14 +1,9 @@
-//! What was written for 0.6.0 keeps its meaning: scenarios, `--only`, rules files, baselines and Rust programs.
+//! What was written for 0.6.0 keeps its meaning: scenarios, IDs of questions, rules files and baselines.
 #![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test may panic, and has files")]
 
-use programs::{Alone, Hosting, effects};
-use scenarios::runner::{self, Options};
 use serde_json::json;
-use sim::history::{Event, Fact, Observer};
-use sim::stack::Stack;
 use std::path::Path;
 use std::process::Command;
-use std::sync::{Arc, mpsc};
 use tempfile::TempDir;
 
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files/released");
@@ -89,15 +84,15 @@ fn a_dropped_effect_fails_whichever_question_about_its_operation_is_asked() {
 }
 
 #[test]
-fn an_old_sentence_selects_its_successor_and_other_words_are_an_error() {
+fn an_old_id_selects_its_successor_and_other_words_are_an_error() {
     needs_programs!();
-    let only = ["--only=beyond its lock", "--only=beyond all hope"];
+    let only = ["--only=POST /orders:stalled", "--only=beyond all hope"];
     let words = [
         "equal requests come at once: exactly once",
         "error: `--only 'beyond all hope'` matches no question",
     ];
     let text = Shop::with_rules(&[ORDER, PING]).survey(&only, 2, &words);
-    assert!(!text.contains("lock'` matches no") && text.contains("1 survived"), "{text}");
+    assert!(!text.contains("stalled'` matches no") && text.contains("1 survived"), "{text}");
 }
 
 #[test]
@@ -171,49 +166,4 @@ fn a_regraded_finding_warns_and_the_given_costs_are_written() {
     let flags = [LOST_PING, "--baseline=old", "--costs=costs.toml", "--message-format=json"];
     shop.survey(&flags, 0, &["warning: new or regraded", "--adopt FILE", r#""costs":{"api":"#]);
     shop.with("old", &baseline("survived")).survey(&flags, 1, &["worse than the baseline: POST"]);
-}
-
-struct Pupil(mpsc::Sender<String>);
-
-impl Observer for Pupil {
-    fn observe(&mut self, event: &Event) {
-        if let Fact::Lesson { json } = &event.fact {
-            self.0.send(json.clone()).unwrap();
-        }
-    }
-}
-
-#[test]
-#[expect(deprecated, reason = "it is a program of 0.6.0")]
-fn a_rust_program_learns_an_application_and_aims_at_it() {
-    needs_programs!();
-    let stack: Arc<dyn Stack> = Arc::new(Hosting::new(Alone, Vec::new()));
-    let scenario = scenarios::library::find(&format!("{FILES}/shop.toml"), stack.as_ref()).unwrap();
-    let recording = [(effects::DESCRIPTION.to_owned(), format!("{FILES}/order.hurl"))];
-    let mut plan =
-        effects::learning(&scenarios::planner::plan(&scenario, stack.as_ref(), None, 0, &recording).unwrap());
-    let (pupil, lessons) = mpsc::channel();
-    runner::run(&plan, &stack, Options { observers: vec![Box::new(Pupil(pupil))], ..Options::default() })
-        .unwrap();
-    let lesson: Result<effects::Learned, effects::Unlearned> =
-        serde_json::from_str(&lessons.try_recv().unwrap()).unwrap();
-    let learned = effects::Learned::read(&lesson.unwrap().json()).unwrap();
-    assert!(
-        learned.has_effects()
-            && learned.rules().contains(PING)
-            && learned.links().any(|link| link == ("api", "outside"))
-    );
-    let lost_ping = |learned: &effects::Learned| -> effects::Aim {
-        learned.aims().into_iter().find(|aim| aim.question.contains("can't reach outside")).unwrap()
-    };
-    let aim = lost_ping(&learned);
-    assert_eq!((aim.operation.as_str(), aim.has_fault, aim.rank()), ("POST /orders", true, 2));
-
-    let step = json!({"from": "api", "to": "outside", "words": "POST /pings", "kind": "http-write"});
-    let stored = json!({"api": {"operations": [{"name": "POST /orders", "is_write": true}]},
-        "behaviours": [{"rules": [PING], "path": [step]}], "is-home-broken": false, "piles": {}, "notes": []});
-    assert_eq!(lost_ping(&effects::Learned::read(&stored.to_string()).unwrap()), aim);
-
-    plan.settings.extend([(effects::LEARNED.to_owned(), learned.json()), (effects::AIMS.to_owned(), aim.id)]);
-    assert_eq!(runner::run(&plan, &stack, Options::default()).unwrap().broken()[0].invariant, "effects");
 }

@@ -127,7 +127,7 @@ fn a_lost_write_fails_unless_a_baseline_has_it_by_id_or_sentence() {
 }
 
 pub(crate) fn is_missing(image: &str) -> bool {
-    let is_missing = !programs::images::Image::find(image).unwrap().is_installed();
+    let is_missing = !programs::known_products::Product::find(image).unwrap().is_installed();
     if is_missing {
         crate::skip::skip(format_args!("there is no {image}"));
     }

@@ -140,7 +140,7 @@ fn the_action_builds_its_own_sources_and_their_cache_key_follows_them() {
     );
     let lines = Vec::from_iter(text.lines());
     assert!(lines[0].starts_with("key=") && lines[0] == lines[1] && lines[0] != lines[2], "{text}");
-    assert_eq!(lines.last(), Some(&"version 2: install --locked --profile dist --path reports"));
+    assert_eq!(lines.last(), Some(&"version 2: install --locked --path reports"));
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn the_gitlab_job_builds_each_commit_of_hogwash_once() {
         commit() (cd ../sources; echo $1 >Cargo.toml; git init -q; git add .; git -c user.name=a -c user.email=a@b commit -qm a)
         build() ({build}); commit 1; build; build; commit 2; build"
     ));
-    let install = "install --locked --profile dist --path reports";
+    let install = "install --locked --path reports";
     assert_eq!(text, format!("version 1: {install}\nversion 2: {install}\n"));
 }
 

@@ -113,11 +113,12 @@ fn etcd_keeps_its_revisions_through_a_crash_and_its_old_watches_are_caught() {
     let safe = run("delete transaction range history watch lease defragment snapshot", crash);
     assert_eq!(safe["verdicts"]["store"], "held", "{safe}");
     let version = Command::new("etcd").arg("--version").output().unwrap().stdout;
-    if String::from_utf8_lossy(&version).contains("Version: 3.4.23") {
-        let early = run("delete watch progress", "");
-        let shapes = ["a watch reports progress too early", "a watch's progress goes back"];
-        assert_eq!(of_violations(&early, "shape"), shapes);
+    if !String::from_utf8_lossy(&version).contains("Version: 3.4.23") {
+        return skip("its half about watches needs etcd 3.4.23, which has their bugs");
     }
+    let early = run("delete watch progress", "");
+    let shapes = ["a watch reports progress too early", "a watch's progress goes back"];
+    assert_eq!(of_violations(&early, "shape"), shapes);
 }
 
 #[test]

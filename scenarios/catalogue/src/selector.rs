@@ -21,8 +21,6 @@ pub trait Candidate {
     fn sentence(&self) -> &str;
     /// The IDs of the released questions that it has replaced.
     fn aliases(&self) -> &[String];
-    /// Their sentences.
-    fn former_sentences(&self) -> &[String];
     /// Whether it is asked only on request.
     fn is_rare(&self) -> bool;
 }
@@ -109,10 +107,7 @@ fn is_exactly(question: &impl Candidate, words: &str) -> bool {
 /// The questions that `words` name. The first way of reading them that finds any holds.
 fn named<'a, Q: Candidate>(all: &'a [Q], words: &str) -> Vec<&'a Q> {
     let some = |found: Vec<&'a Q>| (!found.is_empty()).then_some(found);
-    some(by_id(all, words))
-        .or_else(|| some(by_check(all, words)))
-        .or_else(|| some(by_sentence(all, words)))
-        .unwrap_or_else(|| by_former_sentence(all, words))
+    some(by_id(all, words)).or_else(|| some(by_check(all, words))).unwrap_or_else(|| by_sentence(all, words))
 }
 
 fn by_id<'a, Q: Candidate>(all: &'a [Q], words: &str) -> Vec<&'a Q> {
@@ -138,10 +133,6 @@ fn by_sentence<'a, Q: Candidate>(all: &'a [Q], words: &str) -> Vec<&'a Q> {
     found
 }
 
-fn by_former_sentence<'a, Q: Candidate>(all: &'a [Q], words: &str) -> Vec<&'a Q> {
-    all.iter().filter(|one| one.former_sentences().iter().any(|old| old.contains(words))).collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -157,9 +148,6 @@ mod tests {
             self.1
         }
         fn aliases(&self) -> &[String] {
-            &[]
-        }
-        fn former_sentences(&self) -> &[String] {
             &[]
         }
         fn is_rare(&self) -> bool {

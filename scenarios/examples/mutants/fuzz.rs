@@ -65,8 +65,6 @@ pub(crate) fn fuzz(
         base: 0,
         seeds: SEEDS,
         shard: Shard::default(),
-        #[expect(deprecated, reason = "the field must be given")]
-        guide: false,
         // Otherwise clients would convert pictures with the planted bug too.
         overrides: vec![("client.expects".to_owned(), "recorded".to_owned())],
         jobs: 1,

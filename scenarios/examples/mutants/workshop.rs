@@ -172,20 +172,12 @@ fn build(root: &Path, mutants: &[Mutant]) -> Result<PathBuf> {
     cargo.current_dir(&source).env("CARGO_TARGET_DIR", &target);
     // The configuration of the checkout around the copy would add the same flags once more.
     cargo.env("RUSTFLAGS", "--cfg madsim");
-    cargo.args([
-        "build",
-        "--profile=dist",
-        "--locked",
-        "--package",
-        "hogwash-scenarios",
-        "--example",
-        "mutants",
-    ]);
+    cargo.args(["build", "--release", "--locked", "--package", "hogwash-scenarios", "--example", "mutants"]);
     let output = cargo.output()?;
     if !output.status.success() {
         return Err(String::from_utf8_lossy(&output.stderr).into());
     }
-    Ok(target.join("dist/examples/mutants"))
+    Ok(target.join("release/examples/mutants"))
 }
 
 /// Hunts read scenarios from the checkout, so the build may have old ones.

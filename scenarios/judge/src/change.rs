@@ -61,7 +61,7 @@ pub use acceptance::{AcceptLines, Accepted, fingerprint, with_fingerprint};
 pub use agenda::{Agenda, Outline};
 pub use commands::AFTER_GUESS;
 pub use finding::{Answer, Finding, Harm, Health, News, Question, Stage, StageKind, Visit};
-pub use model::{Change, Container, Group, Hook, REVISION, Requirement, SETTING, Unit, Update, Version};
+pub use model::{Change, Container, Group, Hook, Requirement, SETTING, Unit, Update, Version};
 pub use news::Probed;
 pub use objection::{Call, Condition, Objection, Route, Rule};
 pub use platform::{Disk, Platform, Status};

@@ -24,7 +24,7 @@ mod poison;
 mod preconditions;
 mod promises;
 mod races;
-pub(crate) mod released;
+mod released;
 mod repeats;
 mod report;
 mod rivals;
@@ -40,6 +40,7 @@ mod study;
 mod throttle;
 mod unpromised;
 mod volatile;
+mod without_cache;
 
 pub(crate) use lab::Lab;
 pub(crate) use startup::Interruption;

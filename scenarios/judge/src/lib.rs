@@ -46,7 +46,6 @@ use command::{Command, Depth};
 pub use command::{
     LATE_SETTINGS, NOW, focus, learning, listing, reporting, sending, starting, studying, touring,
 };
-pub use explore::released::learned::{Aim, Learned};
 use explore::{Interruption, Lab};
 use invariants::effects::ALL_AIMS;
 pub use lesson::Focus;
@@ -59,9 +58,7 @@ pub use rules::counted_columns;
 pub use scripts::matching;
 use serde::Serialize;
 use settings::setting;
-pub use settings::{
-    COMPARED, RUN_NS, START_DATE, WITH_ERRORS, accepted_by, has_past, recording_variables, revise,
-};
+pub use settings::{COMPARED, RUN_NS, START_DATE, accepted_by, recording_variables};
 use sim::history::Fact;
 use sim::plan::Plan;
 use sim::stack::{Client, Deployment, Task};

@@ -145,16 +145,6 @@ impl Application {
         }
     }
 
-    /// See [`has_past`](crate::has_past).
-    pub(crate) fn has_past(&self) -> bool {
-        clients::revision(&self.deployment) >= crate::settings::WITH_PAST
-    }
-
-    /// Whether its plan comes from 0.10.0 or earlier.
-    pub(crate) fn is_before_0_11(&self) -> bool {
-        clients::revision(&self.deployment) < crate::settings::OF_0_11
-    }
-
     /// See [`COMPARED`](crate::COMPARED).
     pub(crate) fn is_compared(&self) -> bool {
         !self.deployment.setting(crate::settings::COMPARED).is_empty()
@@ -162,8 +152,8 @@ impl Application {
 
     /// The error that a server has logged `since` then, if the run is compared with another version's.
     pub(crate) fn compared_error(&self, since: Duration) -> Option<String> {
-        use crate::{programs, settings};
-        (self.deployment.setting(settings::COMPARED) == settings::WITH_ERRORS).then_some(())?;
+        use crate::programs;
+        self.is_compared().then_some(())?;
         let nodes = programs::nodes().into_iter();
         let mut servers = nodes.filter(|node| programs::kind(*node) == Some(crate::service::Kind::Server));
         servers.find_map(|node| {

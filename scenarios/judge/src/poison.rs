@@ -1,7 +1,5 @@
 //! Sends poison under a steady load, of a recording or of pages. It has the same damage as in an experiment.
 
-mod released;
-
 use crate::fields;
 use crate::observe::front::Front;
 use crate::requests::{self, damage};
@@ -46,13 +44,9 @@ impl Users for Visitors {
     }
 }
 
-fn is_released(deployment: &Deployment) -> bool {
-    clients::revision(deployment) < 3
-}
-
-/// The sender for clients without a recording. `None` if the plan has no poison, or replays that of an earlier release.
+/// The sender for clients without a recording. `None` if the plan has no poison.
 pub fn beside_clients(deployment: Arc<Deployment>) -> Option<Task> {
-    if deployment.setting(TIMES).is_empty() || is_released(&deployment) {
+    if deployment.setting(TIMES).is_empty() {
         return None;
     }
     let addresses = Some(clients::poison::targets(&deployment)).filter(|all| !all.is_empty())?;
@@ -71,19 +65,16 @@ pub fn beside_clients(deployment: Arc<Deployment>) -> Option<Task> {
 /// Sends a wave at each time of `workload.poison-at`.
 pub(crate) async fn send(deployment: Arc<Deployment>, users: Rc<impl Users>) {
     let given = clients::poison::given(deployment.setting("workload.poison"));
-    let is_released = is_released(&deployment);
-    let servers = deployment.nodes.iter().filter(|node| !node.is_client() && !is_released);
+    let servers = deployment.nodes.iter().filter(|node| !node.is_client());
     let tries =
         servers.map(|node| deployment.of_role(&node.role).count()).fold(users.addresses(), usize::max);
     let times = deployment.setting(TIMES).split_whitespace();
     for at_ns in times.filter_map(|time| sim::duration_text::parse(time).ok()) {
         sleep_until(Instant::from_nanos(at_ns)).await;
         let own = users.begin(&given).await;
-        let wave = match (given.is_empty(), is_released) {
-            (true, false) => damaged(&own),
-            (true, true) => own.iter().flat_map(released::malformed).collect(),
-            (false, false) => own.into_iter().flat_map(|one| vec![one; users.addresses()]).collect(),
-            (false, true) => own,
+        let wave = match given.is_empty() {
+            true => damaged(&own),
+            false => own.into_iter().flat_map(|one| vec![one; users.addresses()]).collect(),
         };
         for request in wave {
             send_with_retries(&*users, &request, tries).await;

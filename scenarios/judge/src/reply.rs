@@ -32,7 +32,6 @@ impl Reply {
     pub fn read(fact: &Fact) -> Result<Option<Self>, String> {
         let reply = match fact {
             Fact::Compare { json, .. } => from_str(json).map(Self::Compared),
-            // Released programs read these as a `Result`.
             Fact::Lesson { json } if json.starts_with(r#"{"Ok":"#) || json.starts_with(r#"{"Err":"#) => {
                 let study = from_str::<Result<_, _>>(json).map(|study| study.map(Self::Study));
                 let report = |_| from_str::<Result<_, _>>(json).map(|report| report.map(Self::Report));

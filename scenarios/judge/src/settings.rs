@@ -20,30 +20,11 @@ pub(crate) const CHANGE: &str = "workload.change";
 pub const START_DATE: &str = "workload.start-date";
 /// The setting of the runs that are compared with those of another version, and record more for that.
 pub const COMPARED: &str = "workload.compared";
-/// Its value. In the plans of 0.9.0 it is `true`, and their races don't record the programs' errors.
-pub const WITH_ERRORS: &str = "with-errors";
-/// The setting that lets stored plans replay as they did, and its value from which a system has a past and a future.
-const REVISION: &str = "workload.revision";
-pub(crate) const WITH_PAST: u64 = 5;
-/// Its value in the plans of 0.11.0.
-pub(crate) const OF_0_11: u64 = 6;
 const RULES: &str = "workload.rules";
 /// The longest that a run may take in simulated time. It ends when its experiments are made.
 pub const RUN_NS: u64 = 6 * 3_600_000_000_000;
 /// The media types of what browsers load beside the application's answers.
 const ASSETS: [&str; 5] = ["image/", "font/", "text/css", "text/javascript", "application/javascript"];
-
-/// Gives the plan of a survey today's experiments, unless it names the clients of a release before 0.9.0.
-pub fn revise(plan: &mut Plan) {
-    if setting(plan, REVISION).parse().is_ok_and(|revision: u64| revision > 2) {
-        plan.settings.insert(REVISION.to_owned(), OF_0_11.to_string());
-    }
-}
-
-/// Whether the faults of `plan` meet old data, and its aftermaths have a future. Plans up to 0.9.0 replay without both.
-pub fn has_past(plan: &Plan) -> bool {
-    setting(plan, REVISION).parse().is_ok_and(|revision: u64| revision >= WITH_PAST)
-}
 
 /// Where the requests come from.
 pub(crate) enum Source<'a> {

@@ -140,9 +140,6 @@ pub struct Experiment {
     pub id: String,
     /// The IDs of the released questions that it replaces. One that ends in a colon stands for all that begin so.
     pub aliases: Vec<String>,
-    /// Their sentences.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub former_sentences: Vec<String>,
     /// The IDs of the experiments which show that its operations break the team's rules. They are made with it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub broken_rules: Vec<String>,

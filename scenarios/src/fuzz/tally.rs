@@ -86,8 +86,6 @@ pub struct Summary {
     pub events: u64,
     /// Runs whose plan was derived from earlier ones, in stored batches of versions with guided search.
     pub guided: u64,
-    /// Deprecated: only guided search counted these, so it is 0.
-    pub situations: u64,
     /// Real time of the batch.
     pub wall_ns: u64,
     /// Runs whose result couldn't be computed or stored. The same command tries them again.

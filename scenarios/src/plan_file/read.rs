@@ -18,7 +18,7 @@ use sim::plan::{CLIENT_ROLE, NodePlan, PLAN_VERSION, Plan, Workload};
 use sim::stack::{Stack, program_roles};
 use std::collections::{BTreeMap, BTreeSet};
 use toml::Spanned;
-use toml::de::{DeTable, DeValue};
+use toml::de::DeValue;
 
 /// Reads a plan for `stack`. `origin` is the file's name in messages.
 ///
@@ -28,19 +28,13 @@ pub fn read(source: &[u8], origin: &str, stack: &dyn Stack) -> Result<Plan, Scen
     let source = text_of(source, origin)?;
     let log = Log::default();
     let mut table = section::parse(source, &log);
-    let usual = take_usual_setting(table.get_mut());
+    let usual = super::released::take_former_settings(table.get_mut());
     let root = Section::root(table.get_ref(), "a plan", &log);
     let plan = if log.is_empty() && is_for(&root, stack) { plan(&root, stack) } else { None };
     match plan {
         Some(plan) if log.is_empty() => Ok(Plan { usual: usual.unwrap_or(plan.usual), ..plan }),
         _ => Err(Diagnostics::new(origin, source, log.into_problems()).into()),
     }
-}
-
-/// Takes out the setting `workload.usual`, in which older plans have the key `usual` as text.
-fn take_usual_setting(plan: &mut DeTable<'_>) -> Option<BTreeMap<String, String>> {
-    let DeValue::Table(settings) = plan.get_mut("settings")?.get_mut() else { return None };
-    toml::from_str(settings.remove("workload.usual")?.get_ref().as_str()?).ok()
 }
 
 /// The key `usual`. Its values aren't checked, since no run has them: a default may be one that can't be set.

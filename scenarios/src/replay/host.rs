@@ -1,10 +1,9 @@
 //! A replay on another host, or in another folder: finds the plan's files there, and names what differs.
 
-use crate::store::{RunSummary, StoredRun};
-use sim::history::{self, Fact};
+use crate::store::RunSummary;
 use sim::host;
 use sim::plan::Plan;
-use sim::stack::{FILES, IMAGE, is_image_path, program_roles};
+use sim::stack::{FILES, IMAGE, is_image_path};
 use sim::text::{counted, quoted};
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -71,17 +70,6 @@ fn moved_settings(
         Some((name.clone(), there))
     };
     settings.iter().filter_map(moved).collect()
-}
-
-/// Lets `io_setup` fail if it did in `run`. Plans of 0.7.0 and before don't say so, but their histories do.
-pub fn keep_kernel(plan: &mut Plan, run: &StoredRun) {
-    let Some(bytes) = program_roles(&plan.settings).next().and_then(|_| run.history().ok()) else { return };
-    let mut events = history::read(&bytes).into_iter().flatten().map_while(Result::ok);
-    if events
-        .any(|event| matches!(event.fact.migrated(), Fact::Unsupported { call, .. } if call == "io_setup"))
-    {
-        plan.settings.entry("workload.async-io".to_owned()).or_insert_with(|| "false".to_owned());
-    }
 }
 
 /// Only the folder before a wildcard can be looked for.

@@ -60,8 +60,6 @@ pub mod released;
 pub mod shards;
 pub mod trial;
 
-pub use programs::effects::JUDGE;
-
 const SECOND_NS: u64 = 1_000_000_000;
 
 /// The value of a setting in `plan`; empty if it has none.

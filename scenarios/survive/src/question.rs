@@ -34,8 +34,6 @@ pub struct Question {
     pub id: String,
     /// The IDs of released questions that it has replaced.
     pub aliases: Vec<String>,
-    /// Their sentences.
-    pub former_sentences: Vec<String>,
     /// The IDs of the questions which show that its operations break the team's rules.
     pub broken_rules: Vec<String>,
     /// The question as a sentence, such as `db loses power`.
@@ -115,10 +113,6 @@ impl Candidate for Question {
         &self.aliases
     }
 
-    fn former_sentences(&self) -> &[String] {
-        &self.former_sentences
-    }
-
     fn is_rare(&self) -> bool {
         self.is_rare
     }
@@ -145,7 +139,6 @@ impl Question {
         Self {
             id: kind.id(subjects),
             aliases: Vec::new(),
-            former_sentences: Vec::new(),
             broken_rules: Vec::new(),
             name,
             kind,
@@ -182,7 +175,6 @@ impl Question {
         Self {
             id: id.clone(),
             aliases: aliases.clone(),
-            former_sentences: experiment.former_sentences.clone(),
             broken_rules: experiment.broken_rules.clone(),
             steps: steps.clone(),
             topic: experiment.topic.clone(),

@@ -111,7 +111,6 @@ pub fn prepared(mut plan: Plan) -> Plan {
     }
     stores::spare_caches(&mut plan);
     certificates::make_valid(&mut plan);
-    judge::revise(&mut plan);
     remember_brokers(&mut plan);
     plan
 }

@@ -63,7 +63,7 @@ pub(crate) fn plan(base: &Plan, questions: &[&Question], ready_ns: u64, wait_ns:
     let (mut slots, mut at_ns) = (Vec::new(), ready_ns + round_ns + 2 * SECOND_NS);
     let ends_processes =
         questions.iter().any(|question| question.kind.spec().effect == Effect::EndsProcesses);
-    if ends_processes && stores::has_app_users(base) && judge::has_past(base) {
+    if ends_processes && stores::has_app_users(base) {
         steps.extend([(at_ns, 0.0), (at_ns + WRITTEN_BACK_NS, rate)]);
         at_ns += WRITTEN_BACK_NS + 2 * SECOND_NS;
     }

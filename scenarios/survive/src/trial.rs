@@ -3,11 +3,9 @@
 mod containers;
 mod gaps;
 mod pods;
-mod released;
 
 pub use gaps::Gaps;
 pub use programs::cluster::{Needs, Reason, Stop};
-pub use released::{Event, Loss};
 
 use crate::cluster::stand_ins;
 use crate::question::Question;

@@ -23,8 +23,6 @@ fn batch(variants: &[Option<&str>], seeds: u64) -> Batch {
         base: 0,
         seeds,
         shard: Shard::default(),
-        #[expect(deprecated, reason = "the field must be given")]
-        guide: false,
         overrides: Vec::new(),
         jobs: 2,
         time_limit: None,

@@ -58,21 +58,8 @@ pub use mix::choices;
 pub use operations::{client, client_with};
 pub use publish::publish;
 pub use settings::{PROTOCOL, SETTINGS};
-pub use staying::{is_revised, revision, stay};
+pub use staying::stay;
 pub use web::{FAILING_PAGES, HOME_ANSWER, LANDING_PAGE, LOOPING_PAGES, NO_DESCRIPTION};
-
-/// The start of the message of a [`Fact::Unanswered`](sim::history::Fact::Unanswered).
-#[deprecated(note = "match `Fact::Unanswered`")]
-pub const UNANSWERED: &str = "no answer to the poisonous request ";
-/// The message of a [`Fact::LoggedOut`](sim::history::Fact::LoggedOut).
-#[deprecated(note = "match `Fact::LoggedOut`")]
-pub const LOGGED_OUT: &str = "users are logged out, and log in again";
-/// The start of the message of a [`Fact::Discover`](sim::history::Fact::Discover).
-#[deprecated(note = "match `Fact::Discover`")]
-pub const FOUND: &str = "found by trial: ";
-/// The start of the message of a [`Fact::Uses`](sim::history::Fact::Uses).
-#[deprecated(note = "match `Fact::Uses`")]
-pub const USES: &str = "users send ";
 
 use messages::Place;
 use mix::Repertoire;

@@ -4,7 +4,7 @@ use super::pool::Pool;
 use super::restraint::{Restraint, SHED};
 use super::settings::{self, Endpoint, Settings};
 use super::{
-    Protocol, Trouble, Why, generations, messages, mix, nats, poison, staying, transactions, value, watched,
+    Protocol, Trouble, Why, generations, messages, mix, nats, staying, transactions, value, watched,
 };
 use sim::history::{Digest, Fact, Id, Then};
 use sim::node::record;
@@ -50,7 +50,7 @@ pub fn client(client: Client) -> Task {
     client_with(client, None)
 }
 
-/// The same with another sender of poison, which the first client runs.
+/// The same with a sender of poison, which the first client runs.
 pub fn client_with(client: Client, poison: Option<Task>) -> Task {
     Box::pin(async move {
         // Clients spread over the stores.
@@ -59,9 +59,7 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
             return;
         }
         let settings = all.swap_remove(client.index as usize % all.len());
-        let released =
-            || -> Task { Box::pin(poison::released::send(settings.clone(), client.deployment.clone())) };
-        let _poisoning = (client.index == 0).then(|| sim::task::spawn(poison.unwrap_or_else(released)));
+        let _poisoning = poison.filter(|_| client.index == 0).map(sim::task::spawn);
         let mut operations = client.operations;
         if settings.is_mixed() || matches!(settings.protocol, Protocol::Kafka | Protocol::Zookeeper) {
             let end = operations.last().map_or(0, |last| last.at_ns);

@@ -1,15 +1,13 @@
 //! The clients' requests in the form that the judge makes poison of.
 
-pub(super) mod released;
-
 use super::settings::Settings;
 use super::{Protocol, Speak, http, web};
 use decode::HttpRequest;
 use sim::stack::Deployment;
 use sim::time::timeout;
 
-/// IDs that name nothing.
-pub const IDS: [&str; 3] = ["no-such-id", "99999999999999999999", "%00"];
+/// An ID that names nothing.
+const NO_ID: &str = "99999999999999999999";
 
 /// The requests of a scenario: method, path and body on each line.
 pub fn given(lines: &str) -> Vec<(String, String)> {
@@ -30,9 +28,8 @@ fn settings(deployment: &Deployment) -> Option<Settings> {
 /// The clients' routes, in the form of [`given`]. None names a key or an ID that clients use.
 pub fn routes(deployment: &Deployment) -> Vec<(String, String)> {
     let Some((http, pages)) = settings(deployment).as_ref().map(web::in_use) else { return Vec::new() };
-    let fill = |template: &str| {
-        template.replace("{key}", IDS[1]).replace("{id}", IDS[1]).replace("{value}", "poison")
-    };
+    let fill =
+        |template: &str| template.replace("{key}", NO_ID).replace("{id}", NO_ID).replace("{value}", "poison");
     if pages.is_empty() {
         let write = if http.create.is_empty() { &http.write } else { &http.create };
         let body = http.create_body.as_ref().unwrap_or(&http.body);
@@ -41,7 +38,7 @@ pub fn routes(deployment: &Deployment) -> Vec<(String, String)> {
     let around = |page: &String| {
         [
             (format!("GET {page}"), String::new()),
-            (format!("GET {}/{}", page.trim_end_matches('/'), IDS[1]), String::new()),
+            (format!("GET {}/{}", page.trim_end_matches('/'), NO_ID), String::new()),
             (format!("POST {page}"), "{}".to_owned()),
         ]
     };

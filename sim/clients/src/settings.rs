@@ -11,7 +11,6 @@ use std::time::Duration;
 /// The setting that names the clients' protocol.
 pub const PROTOCOL: &str = "workload.client";
 pub(super) const STAY: &str = "workload.stay";
-pub(super) const REVISION: &str = "workload.revision";
 pub(super) const BUCKET: &str = "workload.bucket";
 pub(super) const STORAGE: &str = "workload.storage";
 pub(super) const ACKNOWLEDGE: &str = "workload.acknowledge";
@@ -96,13 +95,6 @@ pub const SETTINGS: &[Setting] = &[
         default: "true",
         kind: SettingKind::Flag,
     },
-    number(
-        REVISION,
-        "1",
-        1,
-        6,
-        "set by hogwash, so that older plans replay with the clients and addresses that they had",
-    ),
     duration("workload.timeout", "1s", "the timeout for a connection and an answer"),
     number("workload.retries", "3", 0, 1_000, "the number of retries"),
     duration(
@@ -497,7 +489,7 @@ impl Settings {
         let Some(protocol) = Protocol::of(deployment.setting(PROTOCOL)) else { return Vec::new() };
         let mut main = Self::as_of(deployment, protocol);
         let has_keys = !protocol.is_broker() && protocol != Protocol::Web && main.levels.is_none();
-        main.is_spread = super::is_revised(deployment) && has_keys && main.targets.len() > 1;
+        main.is_spread = has_keys && main.targets.len() > 1;
         let is_led = |node: &NodePlan| {
             deployment.program(&node.role, "leader").is_some()
                 && main.targets.iter().any(|one| one.node == node.name)

@@ -26,16 +26,6 @@ const SELDOM: Duration = Duration::from_secs(2);
 /// Reads go on for this time after a fault, since a node that returns may answer before it has caught up.
 const AFTER_NS: u64 = 1_500_000_000;
 
-/// Whether the plan was drawn for the clients that know clusters: they stay with nodes, and accept followers that refuse.
-pub fn is_revised(deployment: &Deployment) -> bool {
-    revision(deployment) > 1
-}
-
-/// The revision of the clients that the plan was drawn for. Up to 0.8.0, it was 1 or 2.
-pub fn revision(deployment: &Deployment) -> u64 {
-    deployment.number(settings::REVISION)
-}
-
 /// What the clients of the main store know of its nodes.
 #[derive(Default)]
 struct Known {

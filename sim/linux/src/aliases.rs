@@ -57,10 +57,7 @@ pub fn publish(deployment: &Deployment) {
     let nodes = &deployment.nodes;
     let stands_in = |role| deployment.program(role, "outside") == Some("true");
     if let Some((index, outside)) = (0..).zip(nodes).find(|(_, node)| stands_in(&node.role)) {
-        // Older plans replay with the private address that they had.
-        if deployment.number("workload.revision") > 2 {
-            sim::net::overlay::make_public(sim::history::NodeIndex(index));
-        }
+        sim::net::overlay::make_public(sim::history::NodeIndex(index));
         roles.insert(ANY.to_owned(), [outside.role.clone()].into());
         for name in nodes.iter().flat_map(|node| [&node.name, &node.role]) {
             roles.entry(name.clone()).or_insert_with(|| [name.clone()].into());

@@ -92,8 +92,6 @@ pub struct Program {
     pub writable: Vec<String>,
     /// Volumes that it shares with other nodes: the name of each, and its folder here.
     pub shared: Vec<(String, String)>,
-    /// Whether `io_setup` and its kin fail, as they did until 0.7.0.
-    pub lacks_async_io: bool,
     /// The least time that a read of the wall clock takes. It stands for the code between two reads.
     pub wall_read_ns: u64,
     /// The least time that a sleep takes, if that is more than Linux's default timer slack.

@@ -1,33 +1,14 @@
-//! The users of an application: their settings, and the judge that stands behind them.
+//! The users of an application: their settings.
 
-#[cfg(not(hogwash_lean))]
-mod released;
+use sim::stack::{Setting, SettingKind, Task};
 
-use sim::plan::Plan;
-use sim::stack::{Client, Deployment, Setting, SettingKind, Task};
-
-#[cfg(hogwash_lean)]
-pub(crate) use crate::lean::JUDGE;
 pub use clients::query::CLIENT;
-#[cfg(not(hogwash_lean))]
-pub use released::*;
 
 /// Runs a line of `sh` as a program on the current node. An error has its last words.
-pub type Shell = Box<dyn Fn(String) -> Task<Result<(), String>> + Send>;
+pub(crate) type Shell = Box<dyn Fn(String) -> Task<Result<(), String>> + Send>;
 
 /// What a run before has taught, as the JSON of its [fact](sim::history::Fact::Lesson), or why there was no such run.
-pub type Lesson = Result<String, String>;
-
-/// The clients of plans with `client = "app"`.
-#[derive(Clone, Copy)]
-pub struct Judge {
-    /// Checks the team's files.
-    pub check: fn(&Deployment) -> Result<(), String>,
-    /// The run without faults that must come before this one, if any.
-    pub learning: fn(&Plan) -> Option<Plan>,
-    /// Runs one client. It gets the wait for all programs, and a shell on its node.
-    pub client: fn(Client, Option<Lesson>, Task, Shell) -> Task,
-}
+pub(crate) type Lesson = Result<String, String>;
 
 /// The setting with the IDs of the experiments to make, one a line.
 pub const AIMS: &str = "workload.aims";
@@ -49,8 +30,8 @@ pub const COMMITS: &str = "workload.commits";
 /// The setting with the versions that a run rehearses.
 #[doc(hidden)]
 pub const CHANGE: &str = "workload.change";
-const START_DATE: &str = "workload.start-date";
-const COMPARED: &str = "workload.compared";
+pub(crate) const START_DATE: &str = "workload.start-date";
+pub(crate) const COMPARED: &str = "workload.compared";
 /// The setting with the time that effects may take.
 pub const WITHIN: Setting = Setting {
     name: "workload.effects-within",
@@ -128,17 +109,14 @@ pub const SETTINGS: &[Setting] = &[
     ),
 ];
 
-const fn text(name: &'static str, why: &'static str) -> Setting {
-    Setting { name, why, default: "", kind: SettingKind::Text }
+/// The error for `what`, which a build without the judge can't do.
+#[doc(hidden)]
+pub fn lean_lacks(what: &str) -> String {
+    format!(
+        "{what} isn't in this lean build: use the installed `hogwash`, or build without `--cfg hogwash_lean`"
+    )
 }
 
-#[cfg(all(test, not(hogwash_lean)))]
-mod tests {
-    #[test]
-    fn settings_have_the_names_that_the_judge_reads() {
-        assert_eq!(
-            [super::CHANGE, super::START_DATE, super::COMPARED],
-            [judge::change::SETTING, judge::START_DATE, judge::COMPARED]
-        );
-    }
+const fn text(name: &'static str, why: &'static str) -> Setting {
+    Setting { name, why, default: "", kind: SettingKind::Text }
 }

@@ -1,14 +1,14 @@
-//! Runs the versions of a [change](judge::change): nodes stay down until the rehearsal launches them.
+//! Runs the versions of a [change](judging::change): nodes stay down until the rehearsal launches them.
 
 mod routes;
 
+use crate::judging::change::{Call, Change, Container, Disk, Group, Platform, Status, Users};
 use crate::known_products::{Config, Instance, Product};
 use crate::rehearsal::{STATE, State, disks, with};
-use crate::{End, health, kube};
-use judge::change::{Call, Change, Container, Disk, Group, Platform, Status};
+use crate::{End, health, judging, kube, lessons};
 use sim::control;
 use sim::history::{Down, NodeIndex};
-use sim::stack::{Deployment, RESTART, Task};
+use sim::stack::{Deployment, RESTART, Stack, Task};
 use std::any::Any;
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -18,15 +18,33 @@ use std::time::Duration;
 /// How long a program may take to stop unless its role says, and to reload.
 const GRACE: Duration = Duration::from_secs(30);
 
+/// The client that rehearses the change of `deployment`, if it has one.
+pub(crate) fn rehearsal(stack: &dyn Stack, deployment: &Arc<Deployment>) -> Option<Task> {
+    let (change, deployment) = (judging::rehearsed(deployment)?.ok()?, deployment.clone());
+    let mut settings = change.new_users.clone();
+    settings.values_mut().for_each(|value| *value = sim::node::with_mask(|mask| mask.reveal(value)));
+    let next = Deployment::clone(&deployment).changed(stack, &settings).map_or(deployment.clone(), Arc::new);
+    let users = |deployment: Arc<Deployment>| Users { shell: lessons::shell(deployment.clone()), deployment };
+    Some(Box::pin(async move {
+        let Some(node) = sim::control::current() else { return };
+        // Its state belongs to this thread.
+        let rehearsing = sim::control::spawn(node, async move {
+            let fleet = Rc::new(Fleet::new(deployment.clone(), change.clone()));
+            judging::change::rehearse(change, fleet, [deployment, next].map(users)).await;
+        });
+        let _ = rehearsing.await;
+    }))
+}
+
 #[derive(Clone)]
-pub(crate) struct Fleet {
+struct Fleet {
     deployment: Arc<Deployment>,
     change: Rc<Change>,
 }
 
 impl Fleet {
     /// Takes over the nodes of this world.
-    pub(crate) fn new(deployment: Arc<Deployment>, change: Change) -> Self {
+    fn new(deployment: Arc<Deployment>, change: Change) -> Self {
         kube::begin(&deployment);
         linux::inside::share_bytecode();
         STATE.set(Some(State::default()));
@@ -81,7 +99,7 @@ impl Platform for Fleet {
                     health::forget(&self.deployment.nodes[node.0 as usize].name);
                 }
                 if !self.is_cluster() && number < replicas as usize {
-                    judge::programs::launch(node);
+                    judging::launch(node);
                 }
             }
         }
@@ -93,7 +111,7 @@ impl Platform for Fleet {
     fn stop(&self, group: &Group) {
         self.withdraw(group, |node| {
             if !self.is_cluster() {
-                judge::programs::stop(node, GRACE);
+                judging::stop(node, GRACE);
             }
         });
     }
@@ -167,7 +185,14 @@ impl Platform for Fleet {
 
     fn has_made(&self, group: &Group, call: &Call) -> bool {
         with(|state| {
-            group.containers.iter().any(|one| state.calls.contains(&(one.role.clone(), call.clone())))
+            group.containers.iter().any(|one| {
+                state.calls.contains(&(
+                    one.role.clone(),
+                    call.namespace.clone(),
+                    call.service.clone(),
+                    call.port,
+                ))
+            })
         })
     }
 

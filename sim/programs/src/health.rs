@@ -36,19 +36,6 @@ check=$1 limits=$2; shift 2
 ) & )
 exec "$@""#;
 
-/// Repeats the command `$1` in the background, prints a fact when it begins to succeed, and runs the rest.
-const LEADER: &str = r#"
-check=$1; shift
-( (
-  leads=
-  while sleep 1; do
-    if ! sh -c "$check" >/dev/null 2>&1; then leads=
-    elif [ -z "$leads" ]; then leads=yes; echo "{\"fact\": \"lead\", \"group\": 0, \"ballot\": $(date +%s%N)}"
-    fi
-  done
-) & )
-exec "$@""#;
-
 thread_local! {
     /// The nodes of this world that have been healthy. Each world has its own thread.
     static PASSED: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) };
@@ -59,23 +46,14 @@ fn check<'a>(deployment: &'a Deployment, role: &str, node: &str) -> Option<&'a s
     deployment.program(role, HEALTH).filter(|check| !check.trim().is_empty() && !has_passed)
 }
 
-/// The command `words`, with the health check of `node` beside it unless that has passed, and its role's `leader`.
+/// The command `words`, with the health check of `node` beside it unless that has passed.
 pub(crate) fn watched(words: Vec<String>, deployment: &Deployment, role: &str, node: &str) -> Vec<String> {
     let option = |key: &str| deployment.program(role, key).unwrap_or_default();
-    let beside = |words: Vec<String>, script: &str, arguments: &[&str]| {
-        ["sh", "-c", script, "start"]
-            .iter()
-            .chain(arguments)
-            .map(|word| (*word).to_owned())
-            .chain(words)
-            .collect()
-    };
-    let is_repeated = !option("leader").trim().is_empty() && !crate::leader::is_on_demand(deployment);
-    let words = if is_repeated { beside(words, LEADER, &[option("leader")]) } else { words };
     let Some(check) = check(deployment, role, node) else { return words };
     let [timeout, within] = ["health-timeout", "health-within"]
         .map(|key| sim::duration_text::parse(option(key)).unwrap_or(0).div_ceil(1_000_000_000));
-    beside(words, WATCH, &[check, &format!("{timeout} {within} {}", !crate::images::has_image(option))])
+    let limits = format!("{timeout} {within} {}", !crate::images::has_image(option));
+    ["sh", "-c", WATCH, "start", check, &limits].map(str::to_owned).into_iter().chain(words).collect()
 }
 
 /// The command `words` without its health check.

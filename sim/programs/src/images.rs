@@ -1,9 +1,8 @@
-//! The images that roles run from, and the earlier names of the [catalogue](crate::known_products).
-
-pub use crate::known_products::{PRODUCTS as IMAGES, Product as Image, is_root};
+//! The images that roles run from.
 
 use crate::Program;
 use crate::keys::DIGEST;
+use crate::known_products::is_root;
 use images::{Digest, Error, Name, Sources};
 use sim::stack::{IMAGE, is_image_path, program_roles};
 use std::collections::BTreeMap;

@@ -350,13 +350,7 @@ impl Product {
     }
 
     /// The command that runs its entrypoint with `words`. Without `starts_server`, a database only makes its files.
-    pub(crate) fn command(
-        &self,
-        config: &Config,
-        words: Vec<String>,
-        starts_server: bool,
-        revision: u64,
-    ) -> Vec<String> {
+    pub(crate) fn command(&self, config: &Config, words: Vec<String>, starts_server: bool) -> Vec<String> {
         if self.entrypoint.is_empty() {
             return words;
         }
@@ -364,10 +358,9 @@ impl Product {
         let own = Vec::from_iter(config.files(self.configuration).iter().map(|path| quoted(path))).join(" ");
         let with_own = format!("with_own() {{ \"$@\" /dev/null {own}; }}\n");
         let with_own = if self.configuration.is_empty() { "" } else { &with_own };
-        // A file that an image would ship must outlast a power loss. Plans up to 0.8.0 replay without that sync.
+        // A file that an image would ship must outlast a power loss.
         let persist = match self.entrypoint.contains("persist /") {
-            true if revision > 2 => "persist() { sync \"$1\"; }\n",
-            true => "persist() { :; }\n",
+            true => "persist() { sync \"$1\"; }\n",
             false => "",
         };
         let script = format!("start() {{ {start}; }}\n{with_own}{persist}{}", self.entrypoint);

@@ -7,12 +7,10 @@ mod cell;
 mod container;
 mod kubelet;
 mod operator;
-mod proxy;
+pub(crate) mod proxy;
 mod stand_in;
 mod state;
 
-#[cfg(not(hogwash_lean))]
-pub(crate) use proxy::Proxy;
 pub(crate) use stand_in::is_stand_in;
 
 use crate::Program;

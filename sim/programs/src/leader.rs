@@ -4,7 +4,7 @@ use crate::End;
 use sim::fault::{Cause, Fault, Member};
 use sim::history::Fact;
 use sim::plan::Plan;
-use sim::stack::{Deployment, Process};
+use sim::stack::Process;
 use sim::task::JoinSet;
 use sim::{control, node, time};
 use std::cell::RefCell;
@@ -20,16 +20,11 @@ thread_local! {
     static LED: RefCell<(BTreeSet<String>, u64)> = const { RefCell::new((BTreeSet::new(), 0)) };
 }
 
-/// Whether [`watch`] runs the command. In older plans, a script beside the program repeats it.
-pub(crate) fn is_on_demand(deployment: &Deployment) -> bool {
-    clients::is_revised(deployment)
-}
-
 /// Records when the current node leads or follows, until the result is dropped.
 pub(crate) fn watch(Process { deployment, node, .. }: &Process) -> JoinSet<()> {
     let mut watching = JoinSet::new();
     let command = deployment.program(&node.role, "leader").filter(|line| !line.trim().is_empty());
-    if let Some(command) = command.filter(|_| is_on_demand(deployment)) {
+    if let Some(command) = command {
         watching.spawn(poll(command.to_owned(), node.role.clone(), windows(deployment.plan(), &node.role)));
     }
     watching

@@ -1,6 +1,6 @@
 //! What the users of an application know about it: it is in the plan, or learned in a run before.
 
-use crate::effects::{self, Judge, Lesson};
+use crate::effects::{self, Lesson};
 use crate::{Alone, End, Hosting, Line, Program};
 use sim::history::{Event, Fact, Observer};
 use sim::plan::Plan;
@@ -54,18 +54,12 @@ pub(crate) fn shell(deployment: Arc<Deployment>) -> effects::Shell {
 }
 
 /// What the users learn in the run of `plan`.
-pub(crate) fn learned(
-    plan: Plan,
-    judge: Judge,
-    folders: &[PathBuf],
-    stop: Option<&Arc<AtomicBool>>,
-) -> Lesson {
+pub(crate) fn learned(plan: Plan, folders: &[PathBuf], stop: Option<&Arc<AtomicBool>>) -> Lesson {
     let mut kept = KEPT.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some((_, lesson)) = kept.iter().find(|(known, _)| *known == plan) {
         return lesson.clone();
     }
-    let (stack, heard) =
-        (Arc::new(Hosting::new(Alone, folders.to_vec()).with_judge(judge)), Arc::new(Mutex::new(None)));
+    let (stack, heard) = (Arc::new(Hosting::new(Alone, folders.to_vec())), Arc::new(Mutex::new(None)));
     let limits = Limits { stop: stop.cloned(), ..Limits::default() };
     world::run_within(
         &plan,

@@ -13,7 +13,8 @@ pub mod costs;
 pub mod effects;
 #[cfg(not(live))]
 mod facts;
-#[cfg(not(any(live, hogwash_lean)))]
+#[cfg(not(live))]
+#[cfg_attr(hogwash_lean, path = "lean/fleet.rs")]
 mod fleet;
 #[cfg(not(live))]
 mod formation;
@@ -21,6 +22,10 @@ mod formation;
 mod health;
 #[cfg(not(live))]
 pub mod images;
+// The only module that imports the judge.
+#[cfg(not(live))]
+#[cfg_attr(hogwash_lean, path = "lean/judging.rs")]
+mod judging;
 #[cfg(not(live))]
 mod keys;
 #[cfg(not(live))]
@@ -29,12 +34,8 @@ pub mod known_products;
 mod kube;
 #[cfg(not(live))]
 mod leader;
-#[cfg(all(hogwash_lean, not(live)))]
-pub mod lean;
 #[cfg(not(live))]
 mod lessons;
-#[cfg(not(any(live, hogwash_lean)))]
-mod lives;
 #[cfg(not(live))]
 mod operator;
 pub mod packages;
@@ -63,8 +64,6 @@ pub use clients;
 pub use cluster;
 #[cfg(not(live))]
 pub use command::words;
-#[cfg(all(hogwash_lean, not(live)))]
-use lean::lives;
 pub use linux::{End, Line, Program, Refusal, check, run, signal_number, supported, supports_images};
 #[cfg(not(live))]
 pub use linux::{FileSystem, inspect, stacks};

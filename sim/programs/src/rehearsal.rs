@@ -4,8 +4,6 @@ pub(crate) mod disks;
 
 use crate::Program;
 use crate::effects::CHANGE;
-#[cfg(not(hogwash_lean))]
-use judge::change::{Call, Change};
 use sim::stack::{Deployment, Process};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,9 +14,8 @@ pub(crate) struct State {
     pub(crate) wanted: BTreeMap<String, u32>,
     /// The roles that get no new connections, since another version does.
     pub(crate) shunned: BTreeSet<String>,
-    /// The Services that containers have used, each with the caller's role.
-    #[cfg(not(hogwash_lean))]
-    pub(crate) calls: BTreeSet<(String, Call)>,
+    /// The Services that containers have used, by the caller's role, namespace, name and port.
+    pub(crate) calls: BTreeSet<(String, String, String, Option<u16>)>,
 }
 
 thread_local! {
@@ -30,12 +27,6 @@ pub(crate) fn with<T: Default>(use_it: impl FnOnce(&mut State) -> T) -> T {
     STATE.with_borrow_mut(|state| state.as_mut().map(use_it).unwrap_or_default())
 }
 
-/// The change that `deployment` rehearses.
-#[cfg(not(hogwash_lean))]
-pub(crate) fn change(deployment: &Deployment) -> Option<serde_json::Result<Change>> {
-    is_rehearsed(deployment).then(|| serde_json::from_str(deployment.setting(CHANGE)))
-}
-
 pub(crate) fn is_rehearsed(deployment: &Deployment) -> bool {
     !deployment.setting(CHANGE).is_empty()
 }
@@ -45,11 +36,9 @@ pub(crate) fn is_shunned(role: &str) -> bool {
 }
 
 /// Notes that `role` connects to `port` of `service`, or without one looks up its pods.
-#[cfg(not(hogwash_lean))]
 pub(crate) fn note_call(role: &str, service: &cluster::Service, port: Option<u16>) {
     with(|state| {
-        let call = Call { namespace: service.namespace.clone(), service: service.name.clone(), port };
-        state.calls.insert((role.to_owned(), call))
+        state.calls.insert((role.to_owned(), service.namespace.clone(), service.name.clone(), port))
     });
 }
 

@@ -12,11 +12,11 @@ mod stand_in;
 pub use software::{Software, software};
 
 use crate::command::Target;
-use crate::effects::{self, Judge};
+use crate::effects;
 use crate::facts;
 use crate::keys::PROGRAM;
 use crate::starts::{Extent, Preparation, StartCache, Starts};
-use crate::{changes, kube, lessons, rehearsal};
+use crate::{changes, judging, kube, lessons, rehearsal};
 use program::Keys;
 use sim::fs::FileSystem;
 use sim::node;
@@ -60,7 +60,6 @@ pub struct Hosting<S> {
     settings: &'static [Setting],
     folders: Vec<PathBuf>,
     sources: Option<Arc<images::Sources>>,
-    judge: Judge,
     starts: Option<StartCache>,
 }
 
@@ -79,7 +78,7 @@ impl<S: Stack> Hosting<S> {
             .copied()
             .collect();
         // Leaked once per stack, and a process has one stack.
-        Self { own, settings: settings.leak(), folders, sources: None, starts: None, judge: effects::JUDGE }
+        Self { own, settings: settings.leak(), folders, sources: None, starts: None }
     }
 
     /// Lets it get pinned images that aren't in the cache from `sources`.
@@ -88,38 +87,10 @@ impl<S: Stack> Hosting<S> {
         Self { sources: Some(sources), ..self }
     }
 
-    /// Gives plans with `client = "app"` another judge than hogwash's own.
-    #[must_use]
-    pub fn with_judge(self, judge: Judge) -> Self {
-        Self { judge, ..self }
-    }
-
     /// Keeps the disks after setups and migrations in `cache`, for later processes.
     #[must_use]
     pub fn with_starts(self, cache: Option<StartCache>) -> Self {
         Self { starts: cache, ..self }
-    }
-
-    /// The client that rehearses `change`.
-    #[cfg(not(hogwash_lean))]
-    fn rehearse(&self, change: judge::change::Change, deployment: Arc<Deployment>) -> Task {
-        let mut settings = change.new_users.clone();
-        settings.values_mut().for_each(|value| *value = node::with_mask(|mask| mask.reveal(value)));
-        let next =
-            Deployment::clone(&deployment).changed(self, &settings).map_or(deployment.clone(), Arc::new);
-        let users = |deployment: Arc<Deployment>| judge::change::Users {
-            shell: lessons::shell(deployment.clone()),
-            deployment,
-        };
-        Box::pin(async move {
-            let Some(node) = sim::control::current() else { return };
-            // Its state belongs to this thread.
-            let rehearsing = sim::control::spawn(node, async move {
-                let fleet = std::rc::Rc::new(crate::fleet::Fleet::new(deployment.clone(), change.clone()));
-                judge::change::rehearse(change, fleet, [deployment, next].map(users)).await;
-            });
-            let _ = rehearsing.await;
-        })
     }
 
     fn keys<'a>(&'a self, deployment: &'a Deployment, node: &'a NodePlan) -> Keys<'a> {
@@ -181,16 +152,7 @@ impl<S: Stack> Stack for Hosting<S> {
     fn check(&self, deployment: &Deployment) -> Result<(), CannotRun> {
         self.own.check(deployment)?;
         kube::setup(deployment)?;
-        #[cfg(hogwash_lean)]
-        crate::lean::check(&self.own, deployment)?;
-        #[cfg(not(hogwash_lean))]
-        rehearsal::change(deployment)
-            .transpose()
-            .map_err(|error| CannotRun { program: effects::CHANGE.to_owned(), reason: error.to_string() })?;
-        if lessons::has_users(deployment) {
-            let cannot = |reason| CannotRun { program: "the users".to_owned(), reason };
-            (self.judge.check)(deployment).map_err(cannot)?;
-        }
+        judging::check(&self.own, deployment)?;
         for node in &deployment.nodes {
             self.keys(deployment, node).check(self.sources.as_deref())?;
             let mut servers =
@@ -221,8 +183,8 @@ impl<S: Stack> Stack for Hosting<S> {
             sim::stack::program_roles(&plan.settings).next()?;
             let learning = Some(plan)
                 .filter(|_| lessons::has_users(deployment) && !rehearsal::is_rehearsed(deployment))
-                .and_then(self.judge.learning);
-            let lesson = learning.map(|plan| lessons::learned(plan, self.judge, &self.folders, stop));
+                .and_then(judging::learning);
+            let lesson = learning.map(|plan| lessons::learned(plan, &self.folders, stop));
             Some(Arc::new(Preparation {
                 starts: Starts::of(plan, deployment, program, self.starts.as_ref(), stop),
                 lesson,
@@ -294,16 +256,15 @@ impl<S: Stack> Stack for Hosting<S> {
                 let _ = poisoning.await;
             });
         }
-        #[cfg(not(hogwash_lean))]
-        if let Some(Ok(change)) = rehearsal::change(&client.deployment) {
-            return self.rehearse(change, client.deployment);
+        if let Some(rehearsing) = crate::fleet::rehearsal(self, &client.deployment) {
+            return rehearsing;
         }
         if lessons::has_users(&client.deployment) {
             let deployment = client.deployment.clone();
             let lesson = deployment.prepared::<Preparation>().and_then(|prepared| prepared.lesson.clone());
             let shell = lessons::shell(deployment.clone());
             let ready: Task = Box::pin(async move { life::all_ready(&deployment).await });
-            return (self.judge.client)(client, lesson, ready, shell);
+            return judging::client(client, lesson, ready, shell);
         }
         if client.index == 0 {
             let nodes =
@@ -315,8 +276,7 @@ impl<S: Stack> Stack for Hosting<S> {
             life::all_ready(&client.deployment).await;
             let deployment = client.deployment.clone();
             let prepared = deployment.prepared::<Preparation>().filter(|_| client.index == 0);
-            #[cfg(not(hogwash_lean))]
-            let poison = poison.or_else(|| judge::poison::beside_clients(deployment.clone()));
+            let poison = poison.or_else(|| judging::poison(deployment.clone()));
             let work = clients::client_with(client, poison);
             match prepared.and(deployment.plan()) {
                 Some(plan) => clients::stay(&deployment, plan, work).await,

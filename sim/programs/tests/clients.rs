@@ -287,7 +287,7 @@ fn assert_program_held(settings: &[(&str, &str)], faults: Vec<Inject>) -> Vec<Ev
 #[ignore = "slow: it runs real programs"]
 fn memcached_keeps_values_of_any_length_and_starts_as_its_image_does() {
     needs_programs!();
-    if !programs::images::Image::find("memcached").unwrap().is_installed() {
+    if !programs::known_products::Product::find("memcached").unwrap().is_installed() {
         skip::skip("there is no memcached");
         return;
     }

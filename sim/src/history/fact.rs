@@ -3,76 +3,15 @@
 //! It uses common terms (enqueue, deliver, lead, choose …), not those of one service, so laws work for any
 //! service and share no code with it.
 
+mod define;
+
 use super::effects::{Limit, Manner};
 use super::fields::{Down, Show, Stage};
 use super::replicas::{Entry, Risk, Version};
 use super::transactions::{Isolation, ListStep};
 use super::wire::{Malformed, Wire};
 use super::{Digest, FailureKind, Id, NodeIndex, Then};
-
-macro_rules! facts {
-    ($($(#[doc = $doc:literal])+ $name:ident = $code:literal $word:literal { $($(#[doc = $field_doc:literal])+ $field:ident: $type:ty),* $(,)? })+) => {
-        /// A fact: something that happened.
-        #[derive(Clone, Debug, PartialEq, Eq)]
-        pub enum Fact {
-            $($(#[doc = $doc])+ $name { $($(#[doc = $field_doc])+ $field: $type),* },)+
-        }
-
-        impl Fact {
-            /// The names of all facts.
-            pub const WORDS: &'static [&'static str] = &[$($word),+];
-
-            /// Its name, as in reports and JSON lines.
-            pub fn word(&self) -> &'static str {
-                match self { $(Self::$name { .. } => $word,)+ }
-            }
-
-            /// The field names of the fact with this word; `None` if there is no such fact.
-            pub fn fields_of(word: &str) -> Option<&'static [&'static str]> {
-                match word {
-                    $($word => Some(&[$(stringify!($field)),*]),)+
-                    _ => None,
-                }
-            }
-
-            /// Parses a fact from the output of [`Fact::word`] and [`Fact::fields`]; `None` if the fact or a
-            /// field is unknown, missing or invalid.
-            pub fn from_fields(word: &str, fields: &[(String, String)]) -> Option<Self> {
-                let field = |name: &str| {
-                    let mut values = fields.iter().filter(|(field, _)| field == name).map(|(_, value)| value.as_str());
-                    values.next().filter(|_| values.next().is_none())
-                };
-                let fact = match word {
-                    $($word => Self::$name { $($field: <$type as Show>::read(field(stringify!($field))?)?),* },)+
-                    _ => return None,
-                };
-                (Self::fields_of(word)?.len() == fields.len()).then_some(fact)
-            }
-
-            /// Names and values of its fields.
-            pub fn fields(&self) -> Vec<(&'static str, String)> {
-                match self { $(Self::$name { $($field),* } => vec![$((stringify!($field), $field.show())),*],)+ }
-            }
-
-            /// Calls `change` with each of its texts.
-            pub(crate) fn change_texts(&mut self, change: &mut dyn FnMut(&mut String)) {
-                let mut visit = |field: &mut dyn std::any::Any| field.downcast_mut().map(&mut *change);
-                match self { $(Self::$name { $($field),* } => { $(visit($field);)* })+ }
-            }
-
-            pub(super) fn put_fields(&self, bytes: &mut Vec<u8>) {
-                match self { $(Self::$name { $($field),* } => { bytes.push($code); $($field.put(bytes);)* })+ }
-            }
-
-            pub(super) fn take_fields(bytes: &mut &[u8]) -> Result<Self, Malformed> {
-                match u8::take(bytes)? {
-                    $($code => Ok(Self::$name { $($field: <$type as Wire>::take(bytes)?),* }),)+
-                    other => Err(Malformed::Kind(other)),
-                }
-            }
-        }
-    };
-}
+use define::facts;
 
 facts! {
     /// A process started on the node.

@@ -5,24 +5,15 @@ use crate::coverage::{Case, Coverage, MOMENTS_MAX, Moment, Situation, Step};
 use crate::history::{NodeIndex, WORLD};
 use crate::trigger::call::CALLS;
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 #[derive(Default)]
 struct State {
     coverage: Coverage,
-    situations: BTreeMap<Situation, Occurrences>,
     /// Active faults: index in the plan, and kind.
     faults: Vec<(u32, &'static str)>,
     /// The number of faults that are over.
     ended: u64,
-}
-
-/// A situation's occurrences. Few times are kept, since some marks are reached all the time.
-#[derive(Default)]
-struct Occurrences {
-    count: u64,
-    /// Time of the first, second, fourth, eighth … one.
-    at_ns: Vec<u64>,
 }
 
 thread_local! {
@@ -100,15 +91,7 @@ pub(crate) fn called(at_ns: u64, node: NodeIndex, name: &str, file: Option<&str>
 
 /// Stops and returns the coverage.
 pub(crate) fn end() -> Coverage {
-    let Some(State { mut coverage, situations, .. }) = STATE.take() else { return Coverage::default() };
-    for (situation, Occurrences { at_ns, .. }) in situations {
-        let Some((first_ns, later_ns)) = at_ns.split_first() else { continue };
-        if !later_ns.is_empty() {
-            coverage.repeats.insert(situation.clone(), later_ns.to_vec());
-        }
-        coverage.situations.insert(situation, *first_ns);
-    }
-    coverage
+    STATE.take().map(|state| state.coverage).unwrap_or_default()
 }
 
 /// Counts `mark`, and starts the faults that wait for it.
@@ -142,11 +125,7 @@ impl State {
         }
         let situation = |fault| Situation { mark, fault, role: role.clone() };
         for kind in kinds {
-            let occurrences = self.situations.entry(situation(kind)).or_default();
-            occurrences.count += 1;
-            if occurrences.count.is_power_of_two() {
-                occurrences.at_ns.push(now_ns);
-            }
+            self.coverage.situations.entry(situation(kind)).or_insert(now_ns);
         }
         if is_awaited {
             self.add_moment(now_ns, node, || Step::Mark(mark));

@@ -433,13 +433,3 @@ impl Drop for AtWork {
         kernel::try_with(|kernel| kernel.clients_at_work -= 1);
     }
 }
-
-/// The deprecated name of [`block_on`].
-///
-/// # Panics
-/// As [`block_on`].
-#[deprecated(note = "renamed to `block_on`")]
-#[doc(hidden)]
-pub fn alone<T: Send + 'static>(seed: u64, body: impl Future<Output = T> + Send + 'static) -> T {
-    block_on(seed, body)
-}

@@ -1,7 +1,7 @@
 //! Formats a figure.
 
 use crate::answer::Figure;
-use crate::figures::{CERTAIN, Unit, rough};
+use crate::figures::{CERTAIN, Unit};
 use sim::text::counted;
 
 /// Hours.
@@ -50,30 +50,4 @@ pub(super) fn origin(figure: &Figure) -> String {
         Figure::Below { runs, .. } => format!(" (none in {})", counted(*runs, "run")),
         Figure::None { reason } => format!(": {reason}"),
     }
-}
-
-/// A figure in a unit of the caller's, without its origin.
-#[deprecated(note = "use `brief` and `Figure::map`")]
-pub fn told(figure: &Figure, unit: impl Fn(f64) -> String) -> String {
-    match figure {
-        Figure::Computed { value } => unit(*value),
-        Figure::Estimated { value, interval, .. } => {
-            format!("{} ({} to {})", unit(*value), unit(interval.low), unit(interval.high))
-        }
-        Figure::Below { below, .. } => format!("below {}", unit(*below)),
-        Figure::None { .. } => "unknown".to_owned(),
-    }
-}
-
-/// The same with its origin.
-#[deprecated(note = "use `figure` and `Figure::map`")]
-#[expect(deprecated, reason = "they go together")]
-pub fn in_full(figure: &Figure, unit: impl Fn(f64) -> String) -> String {
-    told(figure, unit) + &origin(figure)
-}
-
-/// A number with its sign.
-#[deprecated(note = "use `change`")]
-pub fn signed(value: f64) -> String {
-    format!("{}{}", if value > 0.0 { "+" } else { "" }, rough(value))
 }

@@ -1,8 +1,31 @@
-//! Flags for compose files.
+//! Flags for compose files, and those of `review`, which takes them too.
 
 use clap::Args;
 use import::{ProjectFile, Selection};
 use std::path::PathBuf;
+
+/// `review`.
+#[derive(Clone, Debug, Args)]
+pub struct ReviewArgs {
+    /// The review: a .toml file, the built-in `queue` or `region`, Kubernetes manifests, a compose file, their folder, or a cluster's scenario
+    #[arg(default_value = ".")]
+    pub file: PathBuf,
+    /// Seeds per event; more give narrower intervals [default: the file's, or as many as decide the claims; 12 with stand-ins, and 3 with an application's programs]
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
+    pub seeds: Option<u64>,
+    /// Runs at once [default: the number of cores]
+    #[arg(long)]
+    pub jobs: Option<usize>,
+    /// For a deployed system: claims, rates, dependencies, entrances and records in this .toml file
+    #[arg(long, value_name = "FILE")]
+    pub inputs: Option<PathBuf>,
+    /// For a deployed system: replace guesses by this .toml file, incident log, history of deployments or survey's JSON
+    #[arg(long, value_name = "FILE")]
+    pub frequencies: Option<PathBuf>,
+    /// Flags for a deployed system.
+    #[command(flatten)]
+    pub compose: ComposeArgs,
+}
 
 /// Flags for compose files.
 #[derive(Clone, Debug, Default, Args)]

@@ -102,9 +102,6 @@ pub struct FuzzArgs {
     /// Run only the k-th of n parts of the batch or sweep
     #[arg(long, value_name = "K/N", default_value = "1/1")]
     pub shard: scenarios::fuzz::Shard,
-    /// Deprecated: has no effect
-    #[arg(long, hide = true)]
-    pub guide: bool,
     /// Runs at once [default: the number of cores]
     #[arg(long)]
     pub jobs: Option<usize>,

@@ -52,9 +52,8 @@ pub(super) fn review(
 ) -> Result<Result<Reviewed, Exit>> {
     let (stack, mut reviewed) = (program.stack.as_ref(), Reviewed::default());
     let mut inputs = records::inputs(arguments, &mut reviewed.sources)?;
-    // Released command lines with these keep their meaning.
-    let released = key_of_applications(&inputs).or(entry.flags.hosts.map(|_| "--hosts"));
-    if let Some(key) = released.filter(|_| entry.is_deployed()) {
+    let of_applications = key_of_applications(&inputs).or(entry.flags.hosts.map(|_| "--hosts"));
+    if let Some(key) = of_applications.filter(|_| entry.is_deployed()) {
         say(program, &format!("note: because of `{key}`, this cluster is reviewed as an application"));
         return super::system::review(program, arguments, entry);
     }

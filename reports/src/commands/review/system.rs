@@ -12,7 +12,7 @@ use anyhow::{Context as _, Result, bail, ensure};
 use import::StandIns;
 use programs::cluster::Setup;
 use review::file::Inputs;
-use review::{cluster, words};
+use review::words;
 use sim::plan::Plan;
 use sim::text::harmless;
 use std::collections::BTreeSet;
@@ -98,9 +98,6 @@ pub(super) fn review(
         let entrance = Entrance::new(context, &way.subject)?;
         let (answer, trouble, missed_by_guess) = entrance.study(arguments, way)?;
         add_guesses(program, &mut reviewed, missed_by_guess);
-        if index == 0 && is_cluster(&imported) {
-            reviewed.released = Some(cluster::Answer::of(&answer, &entrance.inputs, &start.warnings));
-        }
         reviewed.answers.push(answer);
         reviewed.trouble = reviewed.trouble.max(trouble);
         reviewed.is_interrupted = opened.system.stop.load(Ordering::Relaxed);

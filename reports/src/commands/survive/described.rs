@@ -183,10 +183,7 @@ pub(super) fn described_as(
     }
     settings.extend(of_flags(arguments));
     let costs = (costs::source(&scenario, arguments, &mut settings)?, is_guessed);
-    let mut plan = planner::plan(&scenario, stack, None, arguments.seed, &settings)?;
-    if !is_imported && !arguments.list {
-        plan.settings.extend(crate::run::account::fallback(program, &plan));
-    }
+    let plan = planner::plan(&scenario, stack, None, arguments.seed, &settings)?;
     Ok(Described {
         plan: system::prepared(plan),
         notes,

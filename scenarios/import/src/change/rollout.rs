@@ -3,7 +3,7 @@
 use super::Description;
 use super::differences::Differences;
 use anyhow::{Context, Result, ensure};
-use judge::change::{Change, Hook, Kind, REVISION, Unit, Update, Version};
+use judge::change::{Change, Hook, Kind, Unit, Update, Version};
 use programs::cluster::{self, Strategy, Workload};
 use std::collections::BTreeSet;
 
@@ -79,7 +79,6 @@ pub(super) fn derive(
     let has_downtime = said(new) == "downtime";
     let is_rolled = new.objects.is_some() || said(new) == "rolling" || units.iter().any(Unit::is_rolling);
     Ok(Change {
-        revision: REVISION,
         is_overlap_guessed: is_guessed(new, names),
         units,
         stops_first: has_downtime || !is_rolled,

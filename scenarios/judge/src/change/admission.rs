@@ -105,11 +105,7 @@ pub(super) fn conclude(examiner: &Examiner, script: &Script) {
 /// For an upgrade in which nothing has written to a database: a migration that hasn't run hasn't passed.
 pub(super) fn doubt_migrations(examiner: &Examiner) {
     let Some(names) = &examiner.rig.change.added_migrations else { return };
-    // These words are part of a stored run's history.
-    let cure = match examiner.rig.change.is_released() {
-        true => "`-f FILE` can add a job that migrates",
-        false => "`migrate` in hogwash.toml names the command that migrates",
-    };
+    let cure = "`migrate` in hogwash.toml names the command that migrates";
     let why = format!("no job or start of the new version is seen to write to a database; {cure}");
     examiner.answer(Answer {
         question: Question::new(QuestionKind::Unmigrated, format!("{names}, which isn't seen to run")),

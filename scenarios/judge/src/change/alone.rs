@@ -177,9 +177,6 @@ impl<'a> Alone<'a> {
     /// The other values in its answers, calls and users' rows that nothing `found` explains.
     /// `with_old_hosts` gives a text the host names of the old version, since only a rehearsal changes those.
     pub(super) fn of_rest(&self, found: &[Finding], with_old_hosts: impl Fn(&str) -> String) -> Vec<Finding> {
-        if self.book.is_released {
-            return Vec::new();
-        }
         let (script, keys) = (&self.book.script, self.keys());
         let known = Vec::from_iter(found.iter().flat_map(|one| &one.differences));
         // A file or page that reads no store is a part of the change itself.

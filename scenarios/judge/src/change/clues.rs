@@ -39,7 +39,7 @@ impl Rig {
     /// What proxies have logged only in the last stages of `pass`, if they answer for their servers in `finding`.
     pub(super) fn proxy_lines(&self, pass: &Pass, finding: &Finding) -> Vec<String> {
         let has_no_server = pass.answers().any(|(_, got)| matches!(got.status, Some(502..=504)));
-        if finding.harm != Harm::Fails || !has_no_server || self.change.is_released() {
+        if finding.harm != Harm::Fails || !has_no_server {
             return Vec::new();
         }
         let mut all = programs::logged_by(Kind::Proxy, Duration::ZERO, &self.application.deployment.nodes);

@@ -45,7 +45,7 @@ impl Examiner {
         all.retain(|one| {
             let one @ Finding { subject, wrong, .. } = finding(one);
             let Some(line) = self.accepted.accepting(one) else { return true };
-            if told.insert(line) && !self.rig.change.is_released() {
+            if told.insert(line) {
                 let what = wrong.first().cloned().unwrap_or_default();
                 tell(&News::Accepted(Accepted { line: line.clone(), subject: subject.clone(), what }));
             }
@@ -57,8 +57,7 @@ impl Examiner {
     pub(super) fn finished(&self, mut answer: Answer) -> Answer {
         self.drop_accepted(&mut answer.findings, |one| one);
         for one in &mut answer.findings {
-            let is_released = self.rig.change.is_released();
-            one.fingerprint = if is_released { String::new() } else { acceptance::of_finding(one) };
+            one.fingerprint = acceptance::of_finding(one);
         }
         answer
     }
@@ -111,7 +110,7 @@ impl Examiner {
     /// Repeats the trial of `pass` from old to old, at its pace and its time of day.
     async fn control(&mut self, origin: Origin<'_>, trial: &Trial, pass: &Pass) -> Pass {
         let clients = origin.clients.cloned().unwrap_or_default().in_step_with(pass);
-        let since = if self.rig.change.is_released() { 0 } else { (now() - pass.resumed_at()).as_nanos() };
+        let since = (now() - pass.resumed_at()).as_nanos();
         let since_ns = i64::try_from(since).unwrap_or(0);
         self.rig.application.step_clocks(-since_ns);
         let control =
@@ -128,8 +127,7 @@ impl Examiner {
                 && one.status.is_some_and(|status| (300..500).contains(&status))
                 && one.slot.is_some_and(|slot| !book.script.login_for(slot.request, slot.request).is_empty())
         };
-        let is_new =
-            !self.rig.renews_logins && !self.rig.change.is_released() && excused.iter().any(is_logged_out);
+        let is_new = !self.rig.renews_logins && excused.iter().any(is_logged_out);
         if is_new {
             self.rig.renews_logins = true;
             tell(&News::Warning(

@@ -8,9 +8,6 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The setting with the [`Change`].
 pub const SETTING: &str = crate::settings::CHANGE;
 
-/// The [`Change::revision`] of new plans.
-pub const REVISION: u32 = 2;
-
 /// A version of the system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -135,8 +132,6 @@ pub struct Unit {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", default)]
 pub struct Change {
-    /// 0 in the plans of 0.9.0, which replay without the later controls and repeats, and 1 in those of 0.10.0.
-    pub revision: u32,
     /// All services, changed or not.
     pub units: Vec<Unit>,
     /// What the rules of Docker or Kubernetes have against it.
@@ -183,16 +178,6 @@ impl Change {
     /// Whether there is anything to rehearse.
     pub fn has_effect(&self) -> bool {
         self.units.iter().any(Unit::is_changed) || self.has_platform_settings
-    }
-
-    /// Whether its plan comes from 0.9.0.
-    pub(super) fn is_released(&self) -> bool {
-        self.revision == 0
-    }
-
-    /// Whether its plan comes from 0.10.0 or earlier.
-    pub(super) fn is_before_0_11(&self) -> bool {
-        self.revision < 2
     }
 
     /// Whether all changed services may stop before any starts.

@@ -166,7 +166,7 @@ impl Noises {
     ) {
         let script = &*book.script;
         let left = |noises: &Self| noises.suspects(script, &findings(&noises.mask(book)));
-        let mut suspects = if rig.change.is_released() { Suspects::default() } else { left(self) };
+        let mut suspects = left(self);
         // Clients that have sent the recording already can only read again.
         if suspects.subjects.is_empty() || clients.is_some() && suspects.answers.is_empty() {
             return;

@@ -256,7 +256,7 @@ impl Pass {
             // Another service may wait for one of them.
             resumed = rig.resume(disks, &[]).await;
         }
-        if next == Version::Control && !self.pace.is_empty() && !rig.change.is_released() {
+        if next == Version::Control && !self.pace.is_empty() {
             sleep((rig.resumed_at + self.lead).saturating_sub(now())).await;
         }
         self.begin(rig, disks.version);
@@ -425,7 +425,7 @@ impl Pass {
         for step in login {
             let (_, answer) =
                 send(rig, &script.exchanges[step], &self.request(script, step), Duration::ZERO).await;
-            hear(rig, script, step, &mut self.player, &answer.unwrap_or_default());
+            hear(script, step, &mut self.player, &answer.unwrap_or_default());
         }
         let renewed = self.request(script, index);
         let request = own.map_or(renewed.clone(), |own| HttpRequest { headers: renewed.headers, ..own });
@@ -438,7 +438,7 @@ impl Pass {
         self.keep_pace().await;
         application.set_ahead(label.ahead);
         application.trace_links(request, &mut self.player.trace);
-        for one in captures(rig, script, index).filter(|one| one.reads_mail) {
+        for one in captures(script, index).filter(|one| one.reads_mail) {
             self.player.read_mail(one, |request| application.read_mail(request));
         }
         let callback = label.callback.as_ref().and_then(|(_, callback)| callback.after(&self.served));
@@ -461,7 +461,7 @@ impl Pass {
                 }
                 read_again(rig, script, index, &mut self.player, &answer, &mut outcome).await
             }
-            answer => hear(rig, script, index, &mut self.player, &answer.unwrap_or_default()),
+            answer => hear(script, index, &mut self.player, &answer.unwrap_or_default()),
         }
         self.has_written = true;
         self.sent += 1;
@@ -479,7 +479,7 @@ impl Pass {
         for step in BTreeSet::from_iter(logins.flatten()) {
             let (_, answer) =
                 send(rig, &script.exchanges[step], &self.request(script, step), Duration::ZERO).await;
-            hear(rig, script, step, &mut self.player, &answer.unwrap_or_default());
+            hear(script, step, &mut self.player, &answer.unwrap_or_default());
         }
     }
 
@@ -544,16 +544,15 @@ fn ends_without_workers(rig: &Rig, begun: Duration, events: &mut Vec<Event>) -> 
 }
 
 /// What the team's test captures just before the request `index`, and from its answer.
-fn captures<'a>(rig: &Rig, script: &'a Script, index: usize) -> impl Iterator<Item = &'a Capturing> {
-    let is_released = rig.change.is_released();
-    script.captures.iter().filter(move |one| one.position == index && !is_released)
+fn captures(script: &Script, index: usize) -> impl Iterator<Item = &Capturing> {
+    script.captures.iter().filter(move |one| one.position == index)
 }
 
 /// Lets `player` take note of the `live` answer to the request `index`.
-fn hear(rig: &Rig, script: &Script, index: usize, player: &mut Player, live: &HttpResponse) {
+fn hear(script: &Script, index: usize, player: &mut Player, live: &HttpResponse) {
     let Exchange { request, response, .. } = &script.exchanges[index];
     player.hear(index, (request, response), live);
-    for one in captures(rig, script, index).filter(|one| !one.reads_mail && live.status < 400) {
+    for one in captures(script, index).filter(|one| !one.reads_mail && live.status < 400) {
         player.capture(one, request, live);
     }
 }
@@ -568,12 +567,12 @@ async fn read_again(
     outcome: &mut Outcome,
 ) {
     let recorded @ Exchange { request, .. } = &script.exchanges[index];
-    hear(rig, script, index, player, first);
+    hear(script, index, player, first);
     let (mut again, answer) = send(rig, recorded, &player.request(index, request), Duration::ZERO).await;
     if let Some(answer) =
         answer.filter(|answer| answer.status == first.status && again.target == outcome.target)
     {
-        hear(rig, script, index, player, &answer);
+        hear(script, index, player, &answer);
         script.trace_mask(
             index,
             &again.answer.mask(&outcome.answer, &script.sent),

@@ -98,7 +98,7 @@ impl Worn {
 /// Counts the rows of the tables that hold users' values, and the texts of users in each read of `clients`.
 async fn census(rig: &Rig, script: &Script, clients: &Pass) -> Census {
     let mut census = Census::new();
-    if rig.change.is_released() || clients.seen.iter().any(|seen| matches!(seen.event, Event::Down(_))) {
+    if clients.seen.iter().any(|seen| matches!(seen.event, Event::Down(_))) {
         return census;
     }
     let writes = script.plain_writes(script.cuts.full).into_iter();
@@ -168,7 +168,7 @@ pub(super) async fn take_over(
 ) -> Result<(Worn, TakenOver), String> {
     let (book, trial) = (start.book, aged(trials));
     let (mut of_past, mut note) = (None, None);
-    if !trials.change.is_released() && !book.script.plain_writes(book.script.cuts.full).is_empty() {
+    if !book.script.plain_writes(book.script.cuts.full).is_empty() {
         match write_past(examiner, start, trials).await {
             Ok(clients) => {
                 let worn = Worn::save(&mut examiner.rig, book, clients).await?;

@@ -33,9 +33,6 @@ pub(super) struct Book {
     pub(super) strangers: Vec<Attempt>,
     /// If only the new version can tell its [gaps](Self::gaps): those of the requests without any answer.
     pub(super) open_gaps: Option<Vec<String>>,
-    /// Whether its plan comes from 0.9.0. That takes an answer which the team's test refuses for a reference, and only lists
-    /// the values that no rule names.
-    pub(super) is_released: bool,
     /// Whether its clients have written more than the recording.
     is_worn: bool,
 }
@@ -116,7 +113,6 @@ impl Book {
             unsteady,
             strangers,
             open_gaps: None,
-            is_released: false,
             is_worn: false,
         }
     }
@@ -141,7 +137,6 @@ impl Book {
         Self {
             new: Some([same.clone(), same]),
             known: self.known.clone(),
-            is_released: self.is_released,
             is_worn: true,
             ..Self::new(self.script.clone(), clients)
         }
@@ -208,7 +203,7 @@ impl Book {
             new,
             is_served: self.script.served[slot.request],
             logins: &self.script.logins,
-            missed_status: self.script.exchanges[slot.request].missed_status().filter(|_| !self.is_released),
+            missed_status: self.script.exchanges[slot.request].missed_status(),
         })
     }
 

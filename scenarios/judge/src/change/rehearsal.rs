@@ -135,7 +135,7 @@ fn outline(rig: &Rig, book: &Book, new_book: Option<&Book>) -> Outline {
         cuts: book.script.cuts,
         new_cuts: new_book.map(|book| book.script.cuts),
         has_jobs: book.script.exchanges.iter().any(|exchange| exchange.has_job()),
-        queued: book.script.queued().filter(|_| !book.is_released),
+        queued: book.script.queued(),
         has_writes: !book.script.plain_writes(book.script.cuts.end).is_empty(),
         is_brief: rig.change.is_brief
             && book.script.api.is_none()

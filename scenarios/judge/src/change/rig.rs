@@ -436,7 +436,7 @@ impl Rig {
         let group = |unit| Some((unit, self.group(unit, checkpoint?.version)?.clone()));
         self.latest = (0..self.change.units.len()).filter_map(group).collect();
         self.application.set_ahead(Duration::ZERO);
-        self.application.forget_disks(self.change.is_before_0_11());
+        self.application.forget_disks();
         self.commands.reset(checkpoint.map(|checkpoint| checkpoint.version));
         self.forget();
     }
@@ -481,7 +481,7 @@ impl Rig {
         if spared.is_empty() {
             self.await_proxy().await;
         }
-        if checkpoint.version == Version::Old && !self.change.is_released() && self.known.is_empty() {
+        if checkpoint.version == Version::Old && self.known.is_empty() {
             let statements = self.statements.borrow();
             let writes = statements.answered.iter().filter(|one| one.call.verb == decode::Verb::Write);
             let texts = writes.map(|one| one.call.text.clone());
@@ -515,7 +515,7 @@ impl Rig {
 
     /// How many workers of a server have failed in a row, if the last has at `since` or later.
     fn lost_workers(&self, Launch { unit, group, .. }: &Launch, since: Duration) -> u32 {
-        let is_judged = self.change.units[*unit].kind == Kind::Server && !self.change.is_released();
+        let is_judged = self.change.units[*unit].kind == Kind::Server;
         let nodes = self.nodes(group).into_iter().filter(|_| is_judged);
         nodes.map(|node| linux::commands::failed_forks(node.0 as usize, since)).max().unwrap_or(0)
     }

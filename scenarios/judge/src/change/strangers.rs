@@ -103,7 +103,7 @@ async fn attempt_all(rig: &mut Rig, script: &Script, version: Version) -> Vec<At
 
 /// Starts the system of `disks`, and makes the attempts in a branch. The next pass from those disks finds the system as it has started.
 pub(super) async fn attempts(rig: &mut Rig, disks: &Checkpoint, script: &Script) -> Vec<Attempt> {
-    if rig.change.is_released() || guarded(script).is_empty() || rig.resume(disks, &[]).await.is_err() {
+    if guarded(script).is_empty() || rig.resume(disks, &[]).await.is_err() {
         return Vec::new();
     }
     let all = in_branch(attempt_all(rig, script, disks.version)).await;

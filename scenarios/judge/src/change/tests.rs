@@ -33,7 +33,7 @@ use super::script::Script;
 use super::tables::Rows;
 use super::verdict::Verdict;
 use super::versions::unaccepted;
-use super::{Change, Finding, Group, Kind, REVISION, Requirement, Stage, StageKind, Unit, Update, Version};
+use super::{Change, Finding, Group, Kind, Requirement, Stage, StageKind, Unit, Update, Version};
 use crate::observe::exchange::{Exchange, Label};
 use crate::observe::jobs::FailedJob;
 use crate::observe::recording::Recording;
@@ -298,7 +298,7 @@ pub(super) fn job(name: &str) -> Unit {
 /// The change of one server, which is replaced in this way.
 pub(super) fn change(update: Update, required: &[Requirement]) -> Change {
     let units = vec![Unit { name: "web".to_owned(), update, ..Unit::default() }];
-    Change { revision: REVISION, units, required: required.iter().copied().collect(), ..Change::default() }
+    Change { units, required: required.iter().copied().collect(), ..Change::default() }
 }
 
 fn compose() -> Change {

@@ -72,7 +72,7 @@ pub(super) struct Traffic {
 impl Traffic {
     pub(super) fn new(deployment: &Deployment, change: &Change) -> Self {
         let nodes = deployment.nodes.iter();
-        let renamed = change.containers().filter(|one| one.role != one.name && !change.is_released());
+        let renamed = change.containers().filter(|one| one.role != one.name);
         Self {
             names: nodes
                 .map(|node| (!node.is_client()).then(|| change.name_of(&node.role).to_owned()))

@@ -174,13 +174,13 @@ impl Trials<'_> {
         let acts = [Act::Hold(Some(Stage { since: Some(Release::V0_10), ..later })), Act::Future, stage];
         // A probe that fails in that time is no fault of a schedule.
         let probes = self.probing().into_iter().flat_map(|(stage, seconds)| [stage, Act::Outlast(seconds)]);
-        if self.change.is_released() { Vec::new() } else { probes.chain(acts).collect() }
+        probes.chain(acts).collect()
     }
 
     /// What makes the references of the old version.
     pub(super) fn alone(&self) -> Vec<Act> {
         let mut acts = self.rest(0);
-        acts.splice(2..2, (!self.change.is_released()).then_some(Act::Future));
+        acts.insert(2, Act::Future);
         acts
     }
 

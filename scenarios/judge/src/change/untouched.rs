@@ -68,12 +68,8 @@ mod tests {
             update: Update::Recreate,
             ..Unit::default()
         };
-        let change = Change {
-            revision: 1,
-            units: vec![unit("web"), unit("worker")],
-            stops_first: true,
-            ..Change::default()
-        };
+        let change =
+            Change { units: vec![unit("web"), unit("worker")], stops_first: true, ..Change::default() };
         let outline = Outline {
             serves: true,
             cuts: Cuts { setup: 0, login: 1, middle: 2, full: 4, end: 5 },

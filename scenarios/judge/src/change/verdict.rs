@@ -194,9 +194,7 @@ impl<'a> Verdict<'a> {
                 false => earlier.harm < Harm::Link || earlier.harm == finding.harm,
             };
             // A proxy that has lost its servers says so in each later stage.
-            let goes_on = matches!(status, Some(502..=504))
-                && earlier.stage.kind == finding.stage.kind
-                && !self.change.is_released();
+            let goes_on = matches!(status, Some(502..=504)) && earlier.stage.kind == finding.stage.kind;
             is_as_bad
                 && (earlier.cause() == finding.cause()
                     || is_alike && (earlier.stage == finding.stage || own[0].slot.is_none() || goes_on))

@@ -37,8 +37,7 @@ pub(super) async fn record(
 ) -> Result<Book, String> {
     let rig = &mut examiner.rig;
     rig.traffic.borrow_mut().begin();
-    let again = if rig.change.is_released() { "" } else { FAILS_AT_RESTART };
-    rig.resume(start, &[]).await.map_err(|down| String::from(down) + again)?;
+    rig.resume(start, &[]).await.map_err(|down| String::from(down) + FAILS_AT_RESTART)?;
     let recording = rig.application.record(shell, None).await;
     let is_optional = rig.change.lacks_smoke_test && start.version == Old;
     let is_guessed = match &recording {
@@ -69,7 +68,6 @@ pub(super) async fn record(
     pass.resume(rig, start, &script, &acts, New).await;
     let mut book = Book::new(script, pass);
     book.strangers = attempts;
-    book.is_released = rig.change.is_released();
     book.words = [recorded, rig.traffic.borrow_mut().end()].into();
     let gaps = Vec::from_iter(book.gaps().into_iter().chain(unanswered.iter().cloned()));
     let is_refused = book.script.exchanges.iter().all(|exchange| exchange.response.status >= 400);
@@ -78,7 +76,6 @@ pub(super) async fn record(
     }
     let may_suit_new = start.version == Old
         && !is_optional
-        && !rig.change.is_released()
         && rig.change.units.iter().any(Unit::is_changed)
         && book.script.exchanges.iter().any(|exchange| exchange.problem().is_some());
     // Where the new version fails its test, that is a finding.
@@ -220,9 +217,6 @@ fn add_spread(rig: &rig::Rig, migrated: &Pass, answer: &mut Answer) {
 
 /// The warnings about data that no recorded request reads, or that the recording lacks. `test` is the new version's recording.
 fn beyond_recording(change: &Change, new: &Alone<'_>, test: Option<&Script>) -> Vec<Finding> {
-    if change.is_before_0_11() {
-        return Vec::new();
-    }
     let mut all = new.of_files();
     if let Some(test) = test {
         all.extend(filters::lost([&new.book.script, test]));

@@ -150,7 +150,6 @@ impl Scene<'_> {
             operations: names.iter().map(ToString::to_string).collect(),
             keyed: parts_with(&trial, is_keyed),
             masked: parts_with(&trial, has_secret),
-            allows_equal_ids: lab.application.has_past(),
             ..Context::default()
         };
         let mut setup = Setup {

@@ -155,11 +155,6 @@ impl Lab {
         Ok(lab)
     }
 
-    /// Whether its plan was stored by 0.8.0 or earlier. It then replays with the requests that it had.
-    pub(super) fn has_old_plan(&self) -> bool {
-        clients::revision(&self.application.deployment) < 3
-    }
-
     pub(crate) fn taught(self, lesson: Lesson) -> Self {
         Self { repeatability: Repeatability::of(&lesson), lesson, ..self }
     }

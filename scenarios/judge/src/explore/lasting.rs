@@ -17,15 +17,13 @@ impl Lab {
     fn new_damage(&self, exchange: usize) -> Vec<Vec<Poison>> {
         let of = |index: usize| damage::all(&self.exchange(index).request, &self.operations.names[index]);
         let mut own = of(exchange);
-        if self.application.has_past() {
-            let (recorded, name) = (self.exchange(exchange), &self.operations.names[exchange]);
-            let unusual = damage::of_values(&recorded.request, name);
-            own.iter_mut().zip(unusual).for_each(|(field, more)| field.extend(more));
-            let related = super::rivals::related(recorded).filter(|_| !recorded.is_read());
-            let relation =
-                related.map(|[one, other]| damage::of_relation(&recorded.request, name, [&one, &other]));
-            own.extend(relation.filter(|all| !all.is_empty()));
-        }
+        let (recorded, name) = (self.exchange(exchange), &self.operations.names[exchange]);
+        let unusual = damage::of_values(&recorded.request, name);
+        own.iter_mut().zip(unusual).for_each(|(field, more)| field.extend(more));
+        let related = super::rivals::related(recorded).filter(|_| !recorded.is_read());
+        let relation =
+            related.map(|[one, other]| damage::of_relation(&recorded.request, name, [&one, &other]));
+        own.extend(relation.filter(|all| !all.is_empty()));
         if !self.examples().contains(&exchange) {
             for earlier in self.earlier_like(exchange).map(|index| of(index).concat()) {
                 own.retain(|field| {
@@ -47,7 +45,7 @@ impl Lab {
         {
             fields.push(damage::of_browsers(&recorded.request));
         }
-        fields.extend(self.application.has_past().then(|| damage::of_protocol(&recorded.request)));
+        fields.push(damage::of_protocol(&recorded.request));
         fields
     }
 
@@ -63,9 +61,7 @@ impl Lab {
         let mut all = Vec::from_iter(first.chain(self.rewinds(&examples)).chain(later));
         let cost = self.lasting_cost();
         all.iter_mut().for_each(|listed| listed.experiment.cost = cost);
-        if !self.has_old_plan() {
-            self.add_brief(&mut all, examples);
-        }
+        self.add_brief(&mut all, examples);
         all
     }
 
@@ -80,7 +76,7 @@ impl Lab {
         let leaks = examples.iter().map(|index| self.brief(*index, Kind::Leak, self.has_password(*index)));
         let mut encoded = examples.clone();
         // A cache passes the answer to one client on to all.
-        encoded.sort_by_key(|index| !(self.application.has_past() && self.exchange(*index).may_be_cached()));
+        encoded.sort_by_key(|index| !self.exchange(*index).may_be_cached());
         let encodings = encoded.iter().map(|index| self.brief(*index, Kind::Encoding, false));
         let zeros = Vec::from_iter(self.listed_zeros(&examples));
         let sorts = [piles, leaks.collect(), encodings.collect(), zeros, all.split_off(all.len().min(1))];

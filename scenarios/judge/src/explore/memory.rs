@@ -106,8 +106,7 @@ impl Lab {
 
     /// Whether `exchange` is a plain read that has failed for what programs remember, and now works. No study checks those.
     pub(super) async fn regains_read(&self, exchange: usize) -> bool {
-        !self.application.is_before_0_11()
-            && self.operation_of(exchange).is_none()
+        self.operation_of(exchange).is_none()
             && self.forgetting([exchange]).is_none()
             && matches!(self.check_repeatable(exchange).await, Err(Skip::NeedsFreshRun(_)))
             && self.finds_way(exchange).await
@@ -215,7 +214,7 @@ impl Scene<'_> {
             Some(Forgetting::Restart) => {
                 let mut roles = BTreeSet::from_iter(steps.map(|step| step.from.clone()));
                 // An answer from memory has no step that would name its server.
-                if roles.is_empty() && !lab.application.is_before_0_11() {
+                if roles.is_empty() {
                     roles = lab.callers();
                 }
                 self.restart(roles).await?;

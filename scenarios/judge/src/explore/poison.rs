@@ -160,7 +160,7 @@ impl Lab {
         }
         let mut damaged = all.clone();
         damaged.retain(|one| one.validity == Validity::Damaged);
-        let report = client.judge(all, report, self.application.has_past()).await?;
+        let report = client.judge(all, report, true).await?;
         // A new check only warns against an older baseline, so its harm must not hide one that fails.
         let is_new = |one: &Report| one.comparison.setup.since >= Some(Release::V0_10);
         if is_new(&report) && !damaged.is_empty() && Box::pin(client.starts_over()).await {

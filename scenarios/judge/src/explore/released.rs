@@ -1,7 +1,5 @@
-//! Translates what was written for earlier releases: names of questions and operations, headings of rules, and Rust types.
+//! Reads the names that 0.6.0 has stored in baselines, plans and rules files: those of questions and of operations.
 
-mod cache;
-pub(crate) mod learned;
 mod questions;
 
 pub(super) use questions::add_aliases;

@@ -376,19 +376,16 @@ impl Lab {
             application.stop(&nodes).await;
             sleep(WRITEBACK).await;
             watch.begin();
-            Ok(Some(past))
+            Ok(past)
         };
-        let past = if application.has_past() { prepare_past.await } else { prepare().await.map(|()| None) };
-        let past = past.map_err(Stop::into_skip)?;
+        let past = prepare_past.await.map_err(Stop::into_skip)?;
         let result = async {
             let hits =
                 without_habits(application, role, interruption.hit(application, watch, &nodes)).await?;
-            if let Some(past) = &past {
-                if interruption.cuts_power && hits.all.iter().any(|(step, _)| step.kind == Kind::Disk) {
-                    interruption.cut_later(application, watch, &nodes).await?;
-                }
-                ordinary.check_past(past, &nodes).await?;
+            if interruption.cuts_power && hits.all.iter().any(|(step, _)| step.kind == Kind::Disk) {
+                interruption.cut_later(application, watch, &nodes).await?;
             }
+            ordinary.check_past(&past, &nodes).await?;
             // Whether others get over the loss of a store or a peer is another question.
             let state = ordinary.snapshot().await?;
             if harm_in(ordinary.recovers(RECOVERY, &[]).await)?.is_some() {

@@ -76,10 +76,7 @@ impl Lab {
         }
         let with_jobs =
             exchanges.iter().filter(|exchange| exchange.has_job() && exchange.label.timer.is_zero());
-        let mut reads = BTreeSet::from_iter(self.reads_until(last).into_keys());
-        if !self.has_old_plan() {
-            (last, reads) = self.with_later_reads(last, &all).await;
-        }
+        let (last, reads) = self.with_later_reads(last, &all).await;
         let mut steady = Steady {
             last: last.and_then(|last| Spot::of(&exchanges[..=last])),
             settling: with_jobs
@@ -167,11 +164,7 @@ impl Lab {
                 && !crate::secrets::is_altered(&request.target, "")
                 && sim::secrets::password_fields(&request.target).next().is_none()
         };
-        let first = self
-            .operations
-            .exchanges
-            .iter()
-            .take_while(|one| requests::is_read(&one.request) && !self.has_old_plan());
+        let first = self.operations.exchanges.iter().take_while(|one| requests::is_read(&one.request));
         let pages = first.enumerate().filter(is_page);
         pages.map(|(_, one)| (requests::kind(&one.request), one.request.target.clone())).collect()
     }
@@ -185,7 +178,7 @@ impl Lab {
         let mut dropped =
             &reads.map(|one| requests::kind(&one.request)).collect::<BTreeSet<_>>() - &steady.reads;
         dropped.retain(|kind| steady.writes.iter().all(|write| write.spot.0 != *kind));
-        (!dropped.is_empty() && !self.has_old_plan()).then(|| {
+        (!dropped.is_empty() ).then(|| {
             let kinds = Vec::from_iter(dropped).join(", ");
             format!("these reads aren't sent under load, since they write, redirect, or fail once the load has written: {kinds}")
         })

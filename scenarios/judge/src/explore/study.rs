@@ -49,7 +49,7 @@ impl Lab {
             study.columns = super::footprints::columns(&self.operations);
         }
         self.learn_unpromised(&mut study).await;
-        if application.is_compared() && !application.is_before_0_11() {
+        if application.is_compared() {
             let mut repeats = self.second_effects().await;
             study.footprints.iter_mut().for_each(|(name, footprint)| footprint.repeat = repeats.remove(name));
         }

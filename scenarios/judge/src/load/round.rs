@@ -63,7 +63,7 @@ impl Load {
         wire.outgoing = outgoing;
         drop(wire);
         let mut round = self.round.borrow_mut();
-        if round.old.is_empty() && self.application.has_past() {
+        if round.old.is_empty() {
             round.old = std::mem::take(&mut round.sent);
         }
         (round.sent, round.has_others) = Default::default();

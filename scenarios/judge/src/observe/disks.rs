@@ -29,8 +29,7 @@ pub(super) fn watch(wire: &Rc<RefCell<Wire>>, deployment: &Deployment) {
 impl Application {
     /// See [`files::Files::synced`]. Only a comparison with another version needs them.
     pub(super) fn synced_files(&self, since_ns: u64) -> Option<files::SyncedFiles> {
-        (self.is_compared() && !self.is_before_0_11())
-            .then(|| self.wire.borrow().local.borrow().files.synced(since_ns))
+        self.is_compared().then(|| self.wire.borrow().local.borrow().files.synced(since_ns))
     }
 
     /// From now on, only the `earlier` folders count, and those in which `exchanges` leave something. All others have temporary files or programs.

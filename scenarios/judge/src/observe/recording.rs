@@ -247,11 +247,7 @@ impl<'a> Recorder<'a> {
         let mut follower = Follower::new(&seen);
         for (index, (request, response)) in stored.iter().enumerate() {
             trace.learn_link(request, &self.application.wire.borrow().mails);
-            let (mut sent, mut status) = (trace.apply(request), None);
-            // Plans up to 0.9.0 replay without the search for values.
-            if clients::revision(&self.application.deployment) > 3 {
-                sent = follower.apply(index, sent);
-            }
+            let (mut sent, mut status) = (follower.apply(index, trace.apply(request)), None);
             if !self.has_room() {
                 break;
             }

@@ -143,7 +143,7 @@ impl Application {
         answer: Option<&HttpResponse>,
     ) -> Option<String> {
         vary::mark(request, places).or_else(|| {
-            let answer = answer.filter(|_| self.has_past())?;
+            let answer = answer?;
             let id = requests::new_ids(request, &recorded.response, answer).into_iter().next();
             id.or_else(|| vary::short_mark(request, places))
         })

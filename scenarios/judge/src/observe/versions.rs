@@ -29,17 +29,15 @@ impl Application {
         self.wire.borrow_mut().end_idle();
     }
 
-    /// The disks have been replaced. Plans up to 0.10.0 set `keeps_files`: a stopped node then still seems to have its files.
-    pub(crate) fn forget_disks(&self, keeps_files: bool) {
+    /// The disks have been replaced.
+    pub(crate) fn forget_disks(&self) {
         let mut wire = self.wire.borrow_mut();
         wire.disks.forget_transactions();
         wire.mails.clear();
         let mut local = wire.local.borrow_mut();
         local.databases.clear();
         local.locked.clear();
-        if !keeps_files {
-            local.files.forget_contents();
-        }
+        local.files.forget_contents();
     }
 
     /// If `request` follows a link in a mail, `trace` learns the one that was mailed this time.

@@ -12,8 +12,8 @@ use judge::report::{self, Report, Request, Try};
 use sim::plan::Plan;
 use std::sync::Arc;
 
-/// The setting and value with which a read of the clock takes no time of its own, as up to 0.8.0.
-const FAST_CLOCK: (&str, &str) = ("workload.revision", "2");
+/// The setting and value with which a read of the clock takes no time of its own.
+const FAST_CLOCK: (&str, &str) = ("workload.fast-clock", "true");
 
 fn failure(id: Id<'_>, question: String, broken: Broken) -> Answer {
     Answer {

@@ -18,7 +18,7 @@ impl<'a> Version<'a> {
     /// `None` if it has no recording.
     pub(super) fn study(base: &System<'a>, plan: &Plan, jobs: usize) -> Result<Option<Self>> {
         let mut plan = crate::costs::without(plan);
-        plan.settings.insert(judge::COMPARED.to_owned(), judge::WITH_ERRORS.to_owned());
+        plan.settings.insert(judge::COMPARED.to_owned(), "true".to_owned());
         let mut system = System { jobs, ..base.with_plan(plan) };
         Ok(system.list_experiments(&|_, _| {})?.map(|study| Self { system, study }))
     }

@@ -70,7 +70,6 @@ pub(crate) struct Host {
     /// The user and group of its first process.
     pub(crate) ids: [u32; 2],
     pub(crate) processes_max: u32,
-    pub(crate) lacks_async_io: bool,
     /// Whether a file that is being executed may have lost its mode bits for that.
     pub(crate) has_hidden_program: Cell<bool>,
     pub(crate) timer_slack: std::time::Duration,
@@ -141,7 +140,6 @@ impl Host {
             outcome: Cell::new(None),
             ids: program.ids().unwrap_or_else(sim::host::user),
             processes_max: program.processes.unwrap_or(crate::PROCESSES),
-            lacks_async_io: program.lacks_async_io,
             figures: super::process::usage::Figures::new(),
             terminals: super::io::terminals::Terminals::default(),
             gap: super::gaps::Gap::default(),

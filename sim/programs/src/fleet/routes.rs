@@ -1,7 +1,7 @@
 //! Leads connections for a service to the version that serves, whichever address a caller remembers.
 
 use super::Fleet;
-use crate::kube::Proxy;
+use crate::kube::proxy::Proxy;
 use crate::rehearsal::is_shunned;
 use sim::history::NodeIndex;
 use sim::net::overlay::{self, Overlay, Route};
@@ -53,7 +53,7 @@ impl Overlay for Fleet {
         // A proxy that the rollout leaves alone would have looked the name up before.
         let usual = || {
             unit.groups
-                .get(&judge::change::Version::New)
+                .get(&crate::judging::change::Version::New)
                 .map(|new| overlay::address_of(self.nodes(&new.role)[0]))
         };
         Some(if serving.is_empty() { Vec::from_iter(usual()) } else { serving })

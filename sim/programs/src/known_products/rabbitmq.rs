@@ -58,7 +58,7 @@ fn unpacked() -> Option<(PathBuf, String)> {
 /// Names each node after its host, as the image does, and lets it join the others unless its files say how.
 fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {
     let mut launch = Launch { words: config.command.clone(), ..Launch::default() };
-    // A single node takes Debian's if there is one, as in plans up to 0.9.0.
+    // A single node takes Debian's if there is one.
     if let Some((server, version)) =
         unpacked().filter(|_| seat.peers.len() > 1 || !Path::new(PRODUCT.program).is_file())
     {

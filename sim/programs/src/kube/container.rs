@@ -67,23 +67,21 @@ pub(super) async fn run(mut program: Program, process: Process, node: NodeIndex)
     linux::aliases::publish(deployment);
     linux::inside::replace_texts(&program.texts);
     let helpers = [task::spawn(clients::attend(process.clone())), task::spawn(sync_files(node, texts))];
-    crate::lives::start(&process, launch.ends[0]);
-    #[cfg(not(hogwash_lean))]
-    judge::programs::may_surge(role, launch.surge);
+    crate::judging::start(&process, launch.ends[0]);
+    crate::judging::may_surge(role, launch.surge);
     let end = supervise(program, &process, node, &launch).await;
     helpers.iter().for_each(task::JoinHandle::abort);
     let is_deleted = with_cell(node, |cell| cell.deadline.is_some());
     let is_success = end == Some(Ok(End::Exited(0)));
     if is_deleted {
-        #[cfg(not(hogwash_lean))]
-        judge::programs::end(None);
+        crate::judging::end_unremarked();
     } else {
-        crate::lives::end(end.as_ref());
+        crate::judging::end(end.as_ref());
     }
     match end {
         // A restart would fail in the same way.
         Some(Err(refusal)) => {
-            crate::lives::refuse(&refusal);
+            crate::judging::refuse(&refusal);
             set_phase(node, Phase::Waiting);
             return pending().await;
         }
@@ -140,8 +138,7 @@ async fn supervise(
         Event::Deleted(deadline) => deadline.saturating_sub(control::now()),
         Event::Asked => launch.grace,
         Event::Unhealthy(why) => {
-            #[cfg(not(hogwash_lean))]
-            judge::programs::hear(node, &format!("error: {why}"));
+            crate::judging::hear(node, &format!("error: {why}"));
             node::record(Fact::Unhealthy { why });
             launch.grace
         }

@@ -205,7 +205,6 @@ impl State {
             let node = overlay::node_at(ip).filter(|_| is_user);
             return node.and_then(|node| self.behind_balancer(node, port)).unwrap_or(Route::Direct);
         };
-        #[cfg(not(hogwash_lean))]
         crate::rehearsal::note_call(&caller.role, &self.cluster.objects.services[service], Some(port));
         let targets = self.behind_service(from, service, port);
         let rng = self
@@ -222,7 +221,6 @@ impl State {
         let asker = objects.workload_of(&self.deployment.nodes[from.0 as usize].role)?;
         let published = |service: usize, pod: Option<&str>| {
             let service = &objects.services[service];
-            #[cfg(not(hogwash_lean))]
             crate::rehearsal::note_call(&asker.role, service, None);
             let all = self.selected(service, time).map(|(_, endpoint)| endpoint);
             let named = all.filter(|endpoint| pod.is_none_or(|pod| pod == endpoint.pod));

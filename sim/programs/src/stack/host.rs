@@ -1,10 +1,10 @@
 //! The settings in which a stored plan keeps what its programs got of the host.
 
 use sim::host;
-use sim::stack::{Setting, SettingKind};
+use sim::stack::{Deployment, Setting, SettingKind};
 use std::collections::BTreeMap;
 
-pub(super) const ASYNC_IO: &str = "workload.async-io";
+const FAST_CLOCK: &str = "workload.fast-clock";
 pub(super) const TIMER_SLACK: &str = "workload.timer-slack";
 pub(super) const PORTABLE: &str = "workload.portable";
 
@@ -42,12 +42,19 @@ pub(super) const SETTINGS: &[Setting] = &[
         kind: SettingKind::Duration,
     },
     Setting {
-        name: ASYNC_IO,
-        why: "whether programs can use `io_setup`; a run that was stored without it, as by 0.7.0, replays without it",
-        default: "true",
+        name: FAST_CLOCK,
+        why: "whether a read of the wall clock takes 25 ns in an application too, so that two can give the same microsecond",
+        default: "false",
         kind: SettingKind::Flag,
     },
 ];
+
+/// The least time that a read of the wall clock takes. Applications make IDs from its microseconds.
+pub(super) fn wall_read_ns(deployment: &Deployment) -> u64 {
+    let is_application = ["web", crate::effects::CLIENT].contains(&deployment.setting(clients::PROTOCOL))
+        || deployment.nodes.iter().any(|node| outside::is_stand_in(deployment, &node.role));
+    if is_application && !deployment.flag(FAST_CLOCK) { 1_000 } else { 0 }
+}
 
 pub(super) fn check(changed: &BTreeMap<String, String>) -> Result<(), String> {
     match changed.get(host::USER).filter(|line| !line.is_empty() && host::ids_of(line).is_none()) {

@@ -59,12 +59,12 @@ pub(super) async fn run(program: Program, process: Process) {
         health::hear(text);
         facts::record(text);
     });
-    crate::lives::start(&process, option("once") == "true");
+    crate::judging::start(&process, option("once") == "true");
     let at_work = (option("once") == "true").then(facts::AtWork::new);
     let commands = boot::commands(&process);
     let end = if start.is_some_and(|start| start.is_finished) { Ok(End::Exited(0)) } else { end.await };
     drop((running, commands));
-    crate::lives::end(Some(&end));
+    crate::judging::end(Some(&end));
     if end == Ok(End::Exited(0)) && option(RESTART) == container::ON_FAILURE {
         node::set_restart(node::Restart::NEVER);
     }
@@ -80,7 +80,7 @@ pub(super) async fn run(program: Program, process: Process) {
         Ok(End::Signalled(signal)) => ProgramEnd::Signalled(linux::signal_name(signal)),
         Err(refusal) => {
             // A restart would fail in the same way.
-            crate::lives::refuse(&refusal);
+            crate::judging::refuse(&refusal);
             return std::future::pending().await;
         }
     };

@@ -70,9 +70,8 @@ impl Keys<'_> {
     /// A program of the machine, with the entrypoint of its image if that is known software.
     fn on_machine(&self, run: &str, extent: Extent, member: Option<&Member>) -> Result<Program, CannotRun> {
         let image = Product::find(self.get(IMAGE)).or(member.map(|member| member.instance.product));
-        let started = |image: &Product, config: &Config, words| {
-            image.command(config, words, extent == Extent::Whole, clients::revision(self.deployment))
-        };
+        let started =
+            |image: &Product, config: &Config, words| image.command(config, words, extent == Extent::Whole);
         let words = match (image, member) {
             _ if extent == Extent::Setup && !image.is_some_and(|image| image.is_database) => {
                 vec!["true".to_owned()]
@@ -165,11 +164,9 @@ impl Keys<'_> {
             hostname: Some(target.fill(self.get(HOSTNAME))).filter(|name| !name.is_empty()),
             has_stall_probes: MODES[1..].contains(&self.get(stalls::KEY)),
             runs_once: self.get("once") == "true",
-            lacks_async_io: deployment.setting(super::host::ASYNC_IO) == "false",
             timer_slack: deployment.duration(super::host::TIMER_SLACK),
             is_portable: deployment.flag(super::host::PORTABLE),
-            // Applications make IDs from microseconds. Plans up to 0.8.0 replay with their own clock.
-            wall_read_ns: if clients::revision(deployment) > 2 { 1_000 } else { 0 },
+            wall_read_ns: super::host::wall_read_ns(deployment),
             ..Program::default()
         }
     }

@@ -158,8 +158,11 @@ fn an_entrypoint_can_switch_user_in_the_usual_ways() {
         "gosu nobody",
         "busybox start-stop-daemon -S -c nobody:nogroup -n none -a /usr/bin/env --",
     ];
-    let is_installed =
-        |way: &&str| hogwash_programs::check(&[way.split(' ').next().unwrap().to_owned()]).is_ok();
+    let is_installed = |way: &&str| {
+        let program = way.split(' ').next().unwrap();
+        let found = hogwash_programs::check(&[program.to_owned()]);
+        found.inspect_err(|_| crate::skip::skip(format_args!("there is no {program}"))).is_ok()
+    };
     let prepare = "set -e; mkdir -p /data/in; touch /data/in/f; chown -R nobody /data; chmod 700 /data\n\
         chown --dereference nobody /proc/$$/fd/1 /dev/stderr";
     let work = "id -u; id -G; echo x > /data/in/f; touch /data/new; stat -c %u:%g /data/new; grep CapEff /proc/self/status\n\

@@ -14,12 +14,7 @@ use Version::{New, Old};
 const CUTS: Cuts = Cuts { setup: 0, login: 0, middle: 1, full: 2, end: 2 };
 
 fn of_units(units: impl IntoIterator<Item = Unit>) -> Change {
-    Change {
-        revision: REVISION,
-        units: units.into_iter().collect(),
-        may_skip_stages: true,
-        ..Change::default()
-    }
+    Change { units: units.into_iter().collect(), may_skip_stages: true, ..Change::default() }
 }
 
 /// An upgrade that works, in which these units get requests.

@@ -239,15 +239,6 @@ fn a_value_warns_if_it_vanishes_or_its_list_grows_but_it_may_move() {
 }
 
 #[test]
-fn the_plan_of_a_release_only_lists_the_values_that_no_rule_names() {
-    let transcript = r#"GET /note; read notes; 200 {"title": "Green tea", "hint": "«Saved|Done»"}"#;
-    let mut book = book(transcript);
-    assert_eq!(of_new_version(&book, transcript).len(), 1);
-    book.is_released = true;
-    assert!(of_new_version(&book, transcript).is_empty());
-}
-
-#[test]
 fn a_request_must_not_delete_more_of_users_rows_and_warns_for_a_further_table() {
     // Another row has the same values, so none is lost.
     let copy =

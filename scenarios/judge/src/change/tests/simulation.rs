@@ -5,7 +5,7 @@
 use super::super::examiner::Examiner;
 use super::super::rig::{Checkpoint, Rig};
 use super::super::{Answer, Call, Change, Container, Disk, Group, Kind, News, Platform, Status};
-use super::super::{REVISION, Unit, Update, Version};
+use super::super::{Unit, Update, Version};
 use crate::programs::{self, Ending};
 use futures_util::future::LocalBoxFuture;
 use sim::control;
@@ -151,7 +151,7 @@ pub(in crate::change) fn of_web(update: Update) -> Change {
         )
     };
     let web = Unit { name: "web".to_owned(), groups: VERSIONS.map(group).into(), update, ..Unit::default() };
-    Change { revision: REVISION, units: vec![web], ..Change::default() }
+    Change { units: vec![web], ..Change::default() }
 }
 
 /// One start of a replica.

@@ -96,7 +96,7 @@ impl<'a> Watch<'a> {
     /// From now on, counts the processes that are killed for lack of memory while their program goes on.
     pub(in crate::explore) fn count_kills(&self) {
         let counts = self.nodes.iter().map(|node| (*node, kills_of(*node)));
-        self.earlier_kills.replace(self.application.has_past().then(|| counts.collect()));
+        self.earlier_kills.replace(Some(counts.collect()));
     }
 
     /// By node, those since then.

@@ -3,7 +3,7 @@
 use super::*;
 use crate::change::tests::simulation::{node, serve, simulate};
 use crate::clock::now;
-use crate::{COMPARED, WITH_ERRORS, settings};
+use crate::{COMPARED, settings};
 use sim::time::sleep;
 use std::cell::Cell;
 use std::time::Duration;
@@ -22,8 +22,7 @@ struct Usage {
 
 /// The words of the first part of `condition` that harms a server which fails whenever it `is_over_limit`.
 fn harm(condition: Condition, is_over_limit: fn(Usage) -> bool) -> Option<String> {
-    let settings =
-        [("workload.target", "old:8000"), (settings::DESCRIPTION, REQUESTS), (COMPARED, WITH_ERRORS)];
+    let settings = [("workload.target", "old:8000"), (settings::DESCRIPTION, REQUESTS), (COMPARED, "true")];
     let (rows, _) = simulate(&settings, async move |mut deployment| {
         // Users reach a single replica.
         std::sync::Arc::make_mut(&mut deployment).nodes[node("old", 1).0 as usize].role = "spare".to_owned();

@@ -170,7 +170,7 @@ impl<'a> Lister<'a> {
             if step.is_sql && !step.is_background && self.is_first(&broken.to_string()) {
                 let question = format!("the connection of {from} to {to} has broken in many requests");
                 // The search for leaks breaks the connections of each operation without a password.
-                let is_replaced = !self.lab.has_old_plan() && requests::secrets(&exchange.request).is_empty();
+                let is_replaced = requests::secrets(&exchange.request).is_empty();
                 self.add(
                     Kind::After(Prelude::Broken(at)),
                     if is_replaced { RARE } else { 6 },

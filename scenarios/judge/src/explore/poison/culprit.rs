@@ -121,7 +121,7 @@ impl Client<'_> {
             return Ok(true);
         }
         // Each smaller request costs a restart, and two versions are compared only by their damage.
-        let is_compared = lab.application.is_compared() && lab.application.has_past();
+        let is_compared = lab.application.is_compared();
         if let ([poison], true) = (&case.poison[..], is_compared) {
             report.focus = Some(Focus { poison: Some(poison.words()), ..Focus::default() });
         }

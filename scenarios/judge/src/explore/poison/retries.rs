@@ -71,7 +71,7 @@ impl Client<'_> {
         // A team that has accepted such retries keeps its verdict.
         let is_accepted =
             ordinary.lab.terms.accepted.iter().any(|line| line.contains(Damage::EndlessRetry.word()));
-        if ordinary.lab.has_old_plan() || is_accepted {
+        if is_accepted {
             return Ok(());
         }
         let state = ordinary.snapshot().await?;
@@ -94,7 +94,7 @@ impl Client<'_> {
         let (mut tries, mut busy, mut last) = (0, 0, 0);
         for periods in 1.. {
             let (begun, counts) = (now(), self.period().await?);
-            if is_control && ordinary.lab.application.has_past() {
+            if is_control {
                 self.raise_timers(&counts);
             }
             let logged = ordinary.complaints(begun).into_iter().next().map(|line| (line.count, line.role));

@@ -58,7 +58,6 @@ impl Thread {
     /// Calls of asynchronous I/O; `None` if `number` isn't one.
     pub(crate) async fn answer_aio(self: &Rc<Self>, number: i64, args: [u64; 6]) -> Option<Answer> {
         Some(match number {
-            call::io_setup..=call::io_cancel if self.process.host.lacks_async_io => self.refuse_aio(number),
             call::io_setup => self.new_context(args[0] & 0xFFFF_FFFF, args[1]),
             call::io_submit => self.submit(args),
             call::io_getevents => self.completions(args).await,
@@ -67,21 +66,6 @@ impl Thread {
             call::io_cancel => Err(INVALID),
             _ => return None,
         })
-    }
-
-    /// Answers as 0.7.0 did, whose histories have these words.
-    fn refuse_aio(&self, number: i64) -> Answer {
-        let effect = if number == call::io_setup {
-            "it has to use ordinary calls instead"
-        } else {
-            "it fails with ENOSYS"
-        };
-        self.process.host.report_gap(
-            &self.process.name(None),
-            call::name(number).unwrap_or_default(),
-            effect,
-        );
-        Err(Errno(libc::ENOSYS))
     }
 
     fn aio_context(&self, id: u64) -> Answer<Rc<Context>> {

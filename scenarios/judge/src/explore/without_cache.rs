@@ -1,4 +1,4 @@
-//! `without-cache`, a question of 0.6.0 that no comparison replaces: under a fault, the oracle lets any read fail.
+//! The question `without-cache`. It is no comparison, since under a fault, the oracle lets any read fail.
 
 use crate::explore::scene::{Actor, Scene};
 use crate::explore::{Lab, Skip};

@@ -1,0 +1,76 @@
+//! The commands that need the importers and surveys. A lean build has `lean/applications.rs` in their place.
+
+use super::{import, review, survive};
+use crate::cli::{MergeArgs, ReviewArgs};
+use crate::exit::Exit;
+use crate::program::Program;
+use ::survive::shards::Found;
+use anyhow::Result;
+use clap::Subcommand;
+use scenarios::store::Store;
+
+/// The commands that need the importers.
+#[derive(Debug, Subcommand)]
+#[non_exhaustive]
+#[expect(clippy::large_enum_variant, reason = "there is only one")]
+pub enum ApplicationVerb {
+    /// Write hogwash.toml, which tells all commands how this repository is built and run, and start the system once
+    #[command(after_help = "\
+Examples:
+  hogwash init --pull
+  hogwash init deploy/compose.yaml --ci
+
+It never replaces a file. Without a terminal, it marks what it would ask, and exits with 2.")]
+    Init(survive::init::InitArgs),
+    /// Ask what a system survives: faults of each part, alone and together
+    #[command(after_help = "\
+Examples:
+  hogwash survive docker-compose.yml --build
+  hogwash survive my-system.toml --only \"loses power\"
+  hogwash survive my-system.toml --baseline answers.jsonl --markdown comment.md
+
+An interrupted survey continues with the same command.")]
+    Survive(survive::SurviveArgs),
+    /// Send an application's requests once: say what works, why the rest fails, and what none reaches; exit 1 if one fails
+    #[command(after_help = "\
+Examples:
+  hogwash record
+  hogwash record --proxy
+  hogwash record --proxy http://localhost:3000 -- npx playwright test
+  hogwash record compose.yaml --output requests.hurl
+  hogwash record --set workload.description=requests.hurl --json recording.jsonl")]
+    Record(survive::record::RecordArgs),
+    /// Write a scenario file for the services of a compose file, or for Kubernetes manifests
+    #[command(after_help = "\
+Examples:
+  hogwash import docker-compose.yml
+  hogwash import docker-compose.yml --output shop.toml --profile workers")]
+    Import(import::ImportArgs),
+    /// Review a reliability claim such as P^N < R: what it is worth with shared causes, and what would help
+    #[command(after_help = "\
+Examples:
+  hogwash review queue
+  hogwash review reports/review/reviews/region.toml
+  hogwash review my-review.toml --seeds 100 --message-format json")]
+    Review(ReviewArgs),
+}
+
+pub(super) fn run(program: &Program, verb: ApplicationVerb) -> Result<Exit> {
+    match verb {
+        ApplicationVerb::Init(arguments) => survive::init::init(program, &arguments),
+        ApplicationVerb::Survive(arguments) => survive::survive(program, &arguments),
+        ApplicationVerb::Record(arguments) => survive::record::record(program, &arguments),
+        ApplicationVerb::Import(arguments) => import::import(program, &arguments),
+        ApplicationVerb::Review(arguments) => review::review(program, &arguments),
+    }
+}
+
+/// Merges the shards of a survey. `None` if `stores` have none, or a batch is asked for.
+pub(super) fn merge_survey(
+    program: &Program,
+    arguments: &MergeArgs,
+    stores: &[Store],
+) -> Option<Result<Exit>> {
+    let found = Found::in_stores(stores).filter(|_| arguments.batch.is_none())?;
+    Some(survive::shards::merge(program, arguments, found))
+}

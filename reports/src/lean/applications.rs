@@ -1,0 +1,29 @@
+//! The commands that a lean build refuses.
+
+use crate::cli::MergeArgs;
+use crate::exit::Exit;
+use crate::program::Program;
+use anyhow::{Result, bail};
+use clap::Subcommand;
+use scenarios::store::Store;
+
+/// The commands that need the importers.
+#[derive(Debug, Subcommand)]
+#[non_exhaustive]
+pub enum ApplicationVerb {
+    /// The commands that a lean build refuses
+    #[command(name = "survive", aliases = ["init", "record", "import", "review"], hide = true, disable_help_flag = true)]
+    LeftOut {
+        /// Their arguments
+        #[arg(allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
+}
+
+pub(super) fn run(_: &Program, _: ApplicationVerb) -> Result<Exit> {
+    bail!(programs::effects::lean_lacks("this command"))
+}
+
+pub(super) fn merge_survey(_: &Program, _: &MergeArgs, _: &[Store]) -> Option<Result<Exit>> {
+    None
+}

@@ -1,0 +1,36 @@
+//! Compose files are recognised, so that their error names the cure. `hogwash.toml` is not.
+
+use crate::program::Program;
+use anyhow::{Result, bail};
+use scenarios::ScenarioError;
+use scenarios::scenario::Scenario;
+use sim::plan::Plan;
+use std::path::Path;
+
+pub(crate) fn is_file(word: &str) -> bool {
+    [".yaml", ".yml"].iter().any(|ending| word.ends_with(ending))
+}
+
+pub(crate) fn with_declared(words: &[String]) -> Vec<String> {
+    words.to_vec()
+}
+
+pub(crate) fn scenario(_: &Program, word: &str, _: bool) -> Result<Scenario> {
+    bail!(programs::effects::lean_lacks(&format!("the importer for `{word}`")))
+}
+
+pub(crate) fn is_project_file(_: &Path) -> bool {
+    false
+}
+
+pub(crate) fn check_project_file(_: &Program, _: &Path) -> Result<(), ScenarioError> {
+    Ok(())
+}
+
+pub(crate) fn restore_checkouts(_: &Program, _: &mut Plan) -> Result<Vec<()>> {
+    Ok(Vec::new())
+}
+
+pub(crate) fn needs_pull(_: &anyhow::Error) -> bool {
+    false
+}
