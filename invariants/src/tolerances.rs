@@ -17,9 +17,7 @@ pub const FAILOVER_NS: u64 = 10 * SECOND;
 pub const IN_FLIGHT_NS: u64 = SECOND;
 /// Default length of a window of `[objectives]`: enough requests for a share, and short enough to show one fault.
 pub const WINDOW_NS: u64 = 10 * SECOND;
-/// A starting broker of Kafka gives up after this time if faults keep the others away.
-pub const GIVES_UP_NS: u64 = 60 * SECOND;
-/// It then has this time to end, since it waits a few seconds for its quorum to take note.
+/// A program that gives up waiting for its cluster has this time to end. Kafka's brokers wait a few seconds for their quorum to take note.
 pub const SHUTS_DOWN_NS: u64 = 6 * SECOND;
 
 // Outages for want of a part that users should do without

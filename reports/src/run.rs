@@ -28,6 +28,7 @@ pub(crate) mod requests;
 pub mod sharing;
 pub(crate) mod software;
 pub(crate) mod stalls;
+pub(crate) mod system;
 pub(crate) mod troubles;
 pub(crate) mod unmodelled;
 pub(crate) mod unsynced;

@@ -1,9 +1,10 @@
 //! Gives the plan of a cluster a [boot](sim::boot), from which its runs branch.
 
-use crate::{aims, draws, partitions};
+use crate::{aims, draws};
 use sim::boot::{BOOT, LATE, SEED};
+use sim::description::{Kind, Role, System, Work};
 use sim::plan::Plan;
-use sim::stack::{DRAW, IMAGE, Stack, program_roles};
+use sim::stack::{DRAW, Stack, program_roles};
 
 /// The role of Kubernetes' own nodes. Its controllers keep the settings with which they have started.
 const CONTROL_PLANE: &str = "control-plane";
@@ -13,20 +14,21 @@ pub(crate) fn with(plan: &Plan, stack: &dyn Stack) -> Option<Plan> {
     if plan.boot().is_some() {
         return Some(plan.clone());
     }
+    let system = System::of(plan);
     let limit_ns = plan.faults.iter().map(|fault| fault.start_ns).fold(plan.duration_ns, u64::min);
     let shows_readiness =
         program_roles(&plan.settings).any(|role| !["", "0"].contains(&key(plan, role, "ready")));
     // The users of an application have a branch point of their own.
     let is_fit = plan.is_programs()
-        && key(plan, "workload", "client") != "app"
+        && system.workload.work != Work::Recording
         && !aims::are_set(plan)
         && plan.nodes.iter().all(|node| node.role != CONTROL_PLANE);
-    if limit_ns == 0 || !shows_readiness || !is_fit || partitions::groups(plan).is_empty() {
+    if limit_ns == 0 || !shows_readiness || !is_fit || system.groups().is_empty() {
         return None;
     }
     let mut booted = plan.clone();
     booted.settings.insert(BOOT.to_owned(), sim::duration_text::format(limit_ns));
-    booted.settings.insert(LATE.to_owned(), late(plan, stack).join(" "));
+    booted.settings.insert(LATE.to_owned(), late(plan, &system, stack).join(" "));
     Some(booted)
 }
 
@@ -57,20 +59,12 @@ fn key<'a>(plan: &'a Plan, role: &str, key: &str) -> &'a str {
 }
 
 /// The settings and roles that can wait for the end of a boot: all that only clients use.
-fn late(plan: &Plan, stack: &dyn Stack) -> Vec<String> {
-    let roles = || program_roles(&plan.settings);
-    let is_awaited = |role: &str| {
-        roles().any(|other| key(plan, other, "after").split_whitespace().any(|name| name == role))
-    };
-    let is_client = |role: &&str| {
-        let has = |name| !key(plan, role, name).is_empty();
-        key(plan, role, "once") == "true" && has("after") && !has("ready") && !is_awaited(role)
-    };
-    let clients = Vec::from_iter(roles().filter(is_client));
+fn late(plan: &Plan, system: &System, stack: &dyn Stack) -> Vec<String> {
+    let is_client = |role: &&Role| role.kind.value == Kind::Client && role.ends && !role.is_awaited;
+    let clients = Vec::from_iter(system.roles.iter().filter(is_client).map(|role| role.name.as_str()));
     // A disk is prepared before the run.
-    let waits = |role: &str| {
-        clients.contains(&role) && ["setup", IMAGE].iter().all(|name| key(plan, role, name).is_empty())
-    };
+    let waits =
+        |role: &str| clients.contains(&role) && system.role(role).is_some_and(|role| !role.is_prepared);
     let is_for_clients = |draw: &str| {
         let mut users = plan.settings.iter().filter(|(_, text)| text.contains(&format!("{{{draw}}}")));
         users.all(|(name, _)| name.rsplit_once('.').is_some_and(|(role, _)| waits(role)))

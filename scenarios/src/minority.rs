@@ -60,7 +60,8 @@ impl Minorities {
 
     /// One for each partition among the replicas of a program in `plan`.
     pub fn all(&self, plan: &Plan) -> Vec<Minority> {
-        let groups = if plan.is_programs() { crate::partitions::groups(plan) } else { Vec::new() };
+        let groups =
+            if plan.is_programs() { sim::description::System::of(plan).groups() } else { Vec::new() };
         let name = |node: &NodeIndex| plan.nodes[node.0 as usize].name.clone();
         let minority = |(index, seen): (&u32, &Seen)| {
             let fault = plan.faults.get(*index as usize)?;

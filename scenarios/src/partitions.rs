@@ -2,8 +2,7 @@
 //!
 //! They cut only links among the replicas and their managers. Clients and applications still reach both sides.
 
-pub use invariants::outages::{Group, groups};
-
+use sim::description::{Group, System};
 use sim::fault::{After, Cause, Cut, Fault, Flap, Inject, Member, On};
 use sim::plan::Plan;
 
@@ -104,7 +103,7 @@ pub fn is_network(kind: &str) -> bool {
 /// `plan` with a fault that never happens, but makes its run find the leaders of all groups of replicas.
 pub fn finding_leaders(mut plan: Plan) -> Plan {
     let leader = |group: Group| Member { role: &group.roles.join(", "), rank: 0 }.to_string();
-    let nodes = Vec::from_iter(groups(&plan).into_iter().map(leader));
+    let nodes = Vec::from_iter(System::of(&plan).groups().into_iter().map(leader));
     if !nodes.is_empty() {
         let event = Cause::Mark("a mark that no program has".to_owned());
         plan.faults.push(Fault {
@@ -125,8 +124,9 @@ mod tests {
 
     fn sides(count: usize, managers: usize, shape: Shape) -> Option<[String; 2]> {
         let names = |role: &str, count| Vec::from_iter((1..=count).map(|number| format!("{role}{number}")));
-        let group =
-            Group { roles: vec!["db".to_owned()], nodes: names("d", count), managers: names("m", managers) };
+        let mut group = Group::default();
+        (group.roles, group.nodes, group.managers) =
+            (vec!["db".to_owned()], names("d", count), names("m", managers));
         let inject = Cluster { group, has_leader: false }.partition(shape)?;
         inject.links().map(|(from, to)| [from.join(" "), to.join(" ")])
     }

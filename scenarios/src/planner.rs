@@ -20,6 +20,7 @@ use crate::value::Between;
 use deal::Hand;
 use prey::Prey;
 use serde::Deserialize as _;
+use sim::description::{Basis, Replicas, System};
 use sim::fault::{After, Cause, Fault, Inject, Trigger};
 use sim::plan::{NodePlan, Objectives, PLAN_VERSION, Plan};
 use sim::rng::Stream;
@@ -80,9 +81,10 @@ pub(crate) fn plain(
     for (name, value) in stack.implied(&settings, &nodes) {
         settings.entry(name).or_insert(value);
     }
-    revise(&mut settings, &nodes);
-    make_portable(&mut settings, &nodes, stack);
-    let prey = Prey::of(&nodes, &settings, &stack.store_programs());
+    let system = System::new(&settings, &nodes);
+    reread(&mut settings, &system);
+    make_portable(&mut settings, &system, stack);
+    let prey = Prey::of(&nodes, &system);
     let from = Draw {
         stack,
         nodes: &nodes,
@@ -212,33 +214,25 @@ fn apply(
 }
 
 /// Turns on the final reads of logs, and of the transactions of a cluster.
-pub(crate) fn revise(settings: &mut BTreeMap<String, String>, nodes: &[NodePlan]) {
+fn reread(settings: &mut BTreeMap<String, String>, system: &System) {
     let setting = |name: &str| settings.get(name).map_or("", String::as_str);
-    let is_replicated = |role: &str| nodes.iter().filter(|node| node.role == role).count() > 1;
-    let has_keys = !["", "none", "web", "app"].contains(&setting("workload.client"));
-    let is_cluster = |role: &str| {
-        has_keys && (is_replicated(role) || setting("workload.target").contains(','))
-            || !setting(&format!("{role}.leader")).is_empty()
-    };
-    let has_log =
-        ["amqp", "etcd", "kafka", "nats", "redis-streams", "zookeeper"].contains(&setting("workload.client"));
-    let rereads = has_log
-        || !["", "none"].contains(&setting("workload.isolation")) && program_roles(settings).any(is_cluster);
-    if rereads {
+    let has_replicas = has_replicas(system) || setting("workload.target").contains(',');
+    if system.workload.rereads || has_replicas && !["", "none"].contains(&setting("workload.isolation")) {
         settings.entry("workload.reread".to_owned()).or_insert_with(|| "true".to_owned());
     }
 }
 
+fn has_replicas(system: &System) -> bool {
+    // Numbered roles may be anything.
+    let is_replicated = |set: &Replicas| set.nodes.len() > set.roles.len() || set.basis == Basis::Declared;
+    let runs_programs = |set: &&Replicas| system.role(&set.roles[0]).is_some_and(|role| role.is_program);
+    system.replicas.iter().filter(runs_programs).any(is_replicated)
+}
+
 /// Keeps the host's folders from the programs of a cluster. A plan without this setting replays with them in sight.
-fn make_portable(settings: &mut BTreeMap<String, String>, nodes: &[NodePlan], stack: &dyn Stack) {
-    let is_replicated = |role: &str| {
-        nodes.iter().filter(|node| node.role == role).count() > 1
-            || settings.contains_key(&format!("{role}.{}", sim::stack::CLUSTER))
-    };
+fn make_portable(settings: &mut BTreeMap<String, String>, system: &System, stack: &dyn Stack) {
     // The baselines of an application name its plans.
-    let is_application =
-        settings.get("workload.client").is_some_and(|client| ["web", "app"].contains(&&**client));
-    if !is_application && program_roles(settings).any(is_replicated) && stack.setting(PORTABLE).is_some() {
+    if !system.workload.is_application() && has_replicas(system) && stack.setting(PORTABLE).is_some() {
         settings.entry(PORTABLE.to_owned()).or_insert_with(|| "true".to_owned());
     }
 }

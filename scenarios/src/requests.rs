@@ -63,8 +63,7 @@ impl Obstacles {
     /// Why no request was served in this run of `plan`.
     pub(crate) fn why(&self, plan: &Plan) -> String {
         let node = |node: &NodeIndex| plan.nodes.get(node.0 as usize);
-        let is_once =
-            |role: &str| plan.settings.get(&format!("{role}.once")).is_some_and(|once| once == "true");
+        let system = sim::description::System::of(plan);
         if let Some(((program, port), waiting)) = self.awaited.first_key_value() {
             let waiting = waiting.iter().filter_map(node).filter(|node| !node.is_client());
             let waiting: Vec<&str> = waiting.map(|node| node.name.as_str()).collect();
@@ -74,7 +73,7 @@ impl Obstacles {
                 _ => format!("{never}, so {} never started", waiting.join(" and ")),
             };
         }
-        if let Some(failed) = self.ended.iter().filter_map(node).find(|node| is_once(&node.role)) {
+        if let Some(failed) = self.ended.iter().filter_map(node).find(|node| system.ends(&node.role)) {
             return format!("the program of {} failed", failed.name);
         }
         // Reads that find nothing don't count as served.
@@ -84,7 +83,7 @@ impl Obstacles {
             (_, Some(status), _) => format!("no {request} succeeded: status {status}"),
             (.., Some(why)) => format!("no request succeeded, and a program printed an invalid fact: {why}"),
             _ if self.sent => "no request was answered".to_owned(),
-            _ if plan.nodes.iter().any(|node| is_once(&node.role)) => {
+            _ if plan.nodes.iter().any(|node| system.ends(&node.role)) => {
                 "no request was sent, and no test with `once` ended well".to_owned()
             }
             _ => "no request was sent: name a `client` in `[workload]`, or run your own".to_owned(),

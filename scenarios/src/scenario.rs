@@ -33,6 +33,7 @@ use crate::incident::{self, Incident};
 use crate::section::{self, Log, Section, unknown};
 use crate::setting;
 use crate::value::{self, DURATION_MAX_NS, Wrong};
+use sim::description::{self, Work};
 use sim::plan::{Arrivals, DiskPlan, NetworkPlan, Objectives, Step, Workload};
 use sim::stack::{SettingKind, Stack, program_roles};
 use std::collections::{BTreeMap, BTreeSet};
@@ -219,7 +220,8 @@ fn default_drain_ns(settings: &BTreeMap<String, String>, variants: &[Variant], s
         stack.settings().iter().find(|setting| setting.name == WITHIN).map(|setting| setting.default);
     let within_ns = |own: &BTreeMap<String, String>| {
         let value = |name: &str| own.get(name).or(settings.get(name)).map(String::as_str);
-        value("workload.client").filter(|client| *client == "app")?;
+        let workload = description::Workload::chosen(own).unwrap_or(description::Workload::of(settings));
+        (workload.work == Work::Recording).then_some(())?;
         sim::duration_text::parse(value(WITHIN).or(default)?).ok()
     };
     let all = variants.iter().map(|variant| &variant.settings).chain([settings]);

@@ -25,6 +25,7 @@ pub mod boot;
 #[cfg(not(live))]
 pub mod control;
 pub mod coverage;
+pub mod description;
 pub mod duration_text;
 pub mod encoding;
 pub mod fault;

@@ -1,6 +1,7 @@
 //! The interface between a service and the simulated world.
 
 use crate::coverage::Case;
+use crate::description::{Workload, runs_once};
 use crate::history::{Fact, Id};
 use crate::plan::{CLIENT_ROLE, NodePlan, Plan};
 use crate::rng::Stream;
@@ -42,11 +43,6 @@ pub trait Stack: Send + Sync + 'static {
     /// command. The setting `ROLE.run` has the value. Empty for a stack that only runs its own processes.
     fn program_settings(&self) -> &'static [Setting] {
         &[]
-    }
-
-    /// The names of programs that keep data, such as `postgres`. Open faults prefer the nodes that run one.
-    fn store_programs(&self) -> Vec<&'static str> {
-        Vec::new()
     }
 
     /// What a seed may draw for a system with these `settings`. The planner leaves out those that the scenario sets.
@@ -404,6 +400,16 @@ impl Deployment {
     /// A property of the program on the nodes of `role`, such as `run`; `None` if the scenario doesn't have it.
     pub fn program(&self, role: &str, key: &str) -> Option<&str> {
         self.settings.get(format!("{role}.{key}").as_str()).map(String::as_str)
+    }
+
+    /// Whether the program of `role` stays down once it has ended well.
+    pub fn runs_once(&self, role: &str) -> bool {
+        runs_once(|key| self.program(role, key).unwrap_or_default())
+    }
+
+    /// What its users do.
+    pub fn workload(&self) -> &'static Workload {
+        self.settings.get(Workload::KEY).and_then(|name| Workload::named(name)).unwrap_or(&Workload::NONE)
     }
 
     /// A setting's value.

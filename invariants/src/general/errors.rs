@@ -4,6 +4,7 @@ use crate::names::Names;
 use crate::tolerances::{ERRORS_BURST_NS, ERRORS_SETTLED_NS, RETURN_OUTAGE_NS};
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
+use sim::description::System;
 use sim::duration_text;
 use sim::history::{Event, Fact, NodeIndex};
 use sim::plan::Plan;
@@ -49,11 +50,7 @@ impl Errors {
             faults: BTreeSet::new(),
             first_fault_ns: None,
             last_end_ns: 0,
-            aftermath_ns: if crate::outages::has_failover(plan) {
-                RETURN_OUTAGE_NS
-            } else {
-                ERRORS_SETTLED_NS
-            },
+            aftermath_ns: if System::of(plan).has_failover() { RETURN_OUTAGE_NS } else { ERRORS_SETTLED_NS },
             calm_ns: 0,
             errors: BTreeMap::new(),
             violations: Violations::default(),

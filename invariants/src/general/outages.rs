@@ -3,8 +3,6 @@
 mod design;
 mod probes;
 
-pub use design::Group;
-
 use crate::names::Names;
 use crate::outage::{Outage, Requests, SHARE_OF_REPLICA, Window};
 use crate::tolerances::{
@@ -33,17 +31,6 @@ pub const LAW: Law = Law {
         if is_judged { Box::new(Outages::new(plan)) } else { Box::new(crate::on_request::Unchecked) }
     },
 };
-
-/// The groups of replicas in `plan`, as this law sees them.
-pub fn groups(plan: &Plan) -> Vec<Group> {
-    Design::of(plan).groups(plan)
-}
-
-/// Whether `plan` has programs that elect a leader, or whose failover another manages.
-pub(crate) fn has_failover(plan: &Plan) -> bool {
-    let design = Design::of(plan);
-    plan.is_programs() && (0..).zip(&plan.nodes).any(|(index, _)| design.fails_over(NodeIndex(index)))
-}
 
 /// Fewer failures may be chance.
 const FAILED_LEAST: u64 = 3;

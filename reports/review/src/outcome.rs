@@ -210,7 +210,8 @@ impl OutcomeObserver {
         let start = plan.faults.iter().map(|fault| fault.start_ns).max().unwrap_or(0);
         let end = plan.faults.iter().map(|fault| fault.end_ns).min().unwrap_or(0);
         let mut down: BTreeMap<String, [Down; 2]> = BTreeMap::new();
-        let groups = if plan.is_programs() { scenarios::partitions::groups(plan) } else { Vec::new() };
+        let groups =
+            if plan.is_programs() { sim::description::System::of(plan).groups() } else { Vec::new() };
         let counts_for = Vec::from_iter(plan.nodes.iter().map(|node| {
             let own = groups.iter().filter(|group| group.nodes.contains(&node.name));
             BTreeSet::from_iter(

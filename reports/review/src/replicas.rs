@@ -1,7 +1,7 @@
 //! The replicas that a claim is about: the nodes of a role, or those of a cluster whose members have roles of their own.
 
-use scenarios::partitions::Group;
 use scenarios::scenario::Scenario;
+use sim::description::Group;
 use sim::stack::{CLUSTER, listed_roles};
 use std::collections::BTreeMap;
 

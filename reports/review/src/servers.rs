@@ -7,13 +7,13 @@ use crate::file::{USUAL_LOSS_CLAIM, Unsimulated};
 use crate::models::HOURS_PER_YEAR;
 use crate::{compose, replicas};
 use anyhow::{Context, Result, ensure};
-use scenarios::partitions::{self, Group};
 use scenarios::planner;
 use scenarios::scenario::{Injection, Placement, RoleChange, Scenario, Targets, Variant};
 use scenarios::target::Target;
 use scenarios::value::Between;
+use sim::description::{Cure, Group, System};
 use sim::plan::{CLIENT_ROLE, Plan};
-use sim::stack::{IMAGE, RUN, Stack, listed_roles};
+use sim::stack::{Stack, listed_roles};
 use std::collections::BTreeMap;
 
 const SECOND: u64 = 1_000_000_000;
@@ -59,8 +59,8 @@ impl Servers {
     pub fn of(scenario: &Scenario, stack: &dyn Stack, inputs: &Inputs, feeds: Option<u32>) -> Result<Self> {
         let mut topology = without_faults(scenario, stack, inputs);
         let plan = planner::plan(scenario, stack, None, 0, &inputs.settings)?;
-        let client = setting(&topology, "workload.client").to_owned();
-        let mut groups = partitions::groups(&plan);
+        let system = System::of(&plan);
+        let mut groups = system.groups();
         let target =
             listed_roles(setting(&topology, "workload.target")).next().and_then(|one| one.split(':').next());
         // A scenario may name none.
@@ -68,7 +68,7 @@ impl Servers {
         let tested = groups
             .iter()
             .position(|group| target.is_none_or(|role| group.roles.iter().any(|own| own == role)));
-        let tested = tested.filter(|_| plan.is_programs() && !["", "none", "app", "web"].contains(&&*client));
+        let tested = tested.filter(|_| plan.is_programs() && system.workload.has_own_data());
         let tested = tested.with_context(|| {
             format!(
                 "`{}` has no cluster to review: that is two or more replicas of a program, which a built-in `client` uses. \
@@ -87,7 +87,7 @@ impl Servers {
         ensure!(!events.is_empty(), "no event can happen: all have the frequency 0");
         let is_guessed =
             |event: &&Event| inputs.frequencies.iter().any(|one| title(one) == event.name && one.has_guess());
-        let mut mitigations = cures(&topology, &groups, &client, &mut assumptions);
+        let mut mitigations = cures(&topology, &groups, &system, &mut assumptions);
         mitigations.extend(scenario.variants.iter().cloned());
         let at_ns = topology.disk.warm_ns.next_multiple_of(SECOND) + BEFORE_NS;
         let run = Run {
@@ -337,27 +337,23 @@ fn events(topology: &Scenario, inputs: &Inputs) -> (Vec<Event>, Vec<Unsimulated>
 }
 
 /// The cures that hogwash can apply by itself. `untried` gets those that it can't.
-fn cures(topology: &Scenario, groups: &[Group], client: &str, untried: &mut Vec<String>) -> Vec<Variant> {
+fn cures(topology: &Scenario, groups: &[Group], system: &System, untried: &mut Vec<String>) -> Vec<Variant> {
     let (mut all, tested) = (Vec::new(), &groups[0]);
     let count = u32::try_from(tested.nodes.len()).unwrap_or(u32::MAX);
     if groups.iter().any(|group| feeds_of(topology, group) < group.nodes.len().min(tested.nodes.len())) {
         all.push(spread(topology, groups, count));
     }
     let options = setting(topology, OPTIONS);
-    if client == "kafka" && !options.split_whitespace().any(|option| option == "flush") {
-        let settings = [(OPTIONS.to_owned(), format!("{options} flush").trim().to_owned())].into();
-        all.push(Variant {
-            settings,
-            ..cure("`flush.messages=1`".to_owned(), "A confirmation waits for the disk.")
-        });
+    let is_untried = |one: &Cure| !options.split_whitespace().any(|option| option == one.option);
+    if let Some(Cure { option, title, why, .. }) = system.workload.cure.filter(is_untried) {
+        let settings = [(OPTIONS.to_owned(), format!("{options} {option}").trim().to_owned())].into();
+        all.push(Variant { settings, ..cure(title.to_owned(), why) });
     }
-    // Only then does hogwash tell the members their peers. The clients' topics and streams have three replicas at most.
-    let key = |role: &str, key: &str| setting(topology, &format!("{role}.{key}"));
-    let is_open = |role: &str| {
-        !key(role, IMAGE).is_empty() && ["env", RUN].iter().all(|name| key(role, name).is_empty())
-    };
+    let can_grow = system.workload.product().is_some_and(|product| product.can_grow);
+    // Only then does hogwash tell the members their peers.
+    let is_open = |role: &str| system.role(role).is_some_and(|role| role.is_plain_image);
     match &tested.roles[..] {
-        [role] if is_open(role) && ["etcd", "zookeeper"].contains(&client) => {
+        [role] if is_open(role) && can_grow => {
             let nodes = [(role.clone(), RoleChange::default().with_count(count + 2))].into();
             all.push(Variant { nodes, ..cure(format!("{} replicas", count + 2), "One more may fail.") });
         }

@@ -6,7 +6,7 @@ mod repository;
 use crate::exit::Exit;
 use crate::program::Program;
 use images::Engine;
-use programs::known_products::{PRODUCTS, Product};
+use programs::known_products::Product;
 use serde_json::json;
 use sim::text::harmless;
 use std::env::consts::{ARCH, OS};
@@ -94,8 +94,7 @@ fn checks() -> Vec<Check> {
         Check::new("namespaces", State::Warning, Ok("container images need none".to_owned())),
         Check::new("engine", State::Warning, engine()),
     ];
-    checks
-        .extend(PRODUCTS.iter().map(|product| Check::new(product.name(), State::Warning, package(product))));
+    checks.extend(Product::all().map(|product| Check::new(product.name(), State::Warning, package(product))));
     checks
 }
 

@@ -95,7 +95,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     })
 }
 
-/// Says which versions of known products the batch runs. Drawn limits are in each run's own summary.
+/// Says what the systems of the batch are taken for, and which versions of known products they run. Drawn limits are in each run's own summary.
 fn show_software(program: &Program, batch: &Batch) {
     let stack = program.stack.as_ref();
     for Target { scenario, variant } in &batch.targets {
@@ -107,23 +107,20 @@ fn show_software(program: &Program, batch: &Batch) {
         };
         plan.settings.retain(|name, _| !name.ends_with(".limits") || is_given(name));
         let all = programs::software(&plan, stack);
-        if all.is_empty() {
+        let lines =
+            [crate::run::system::of(&plan), software::of(&all)].map(|it| conclusion::summary(&it)).concat();
+        if lines.is_empty() {
             continue;
         }
         if program.json() {
+            let (software, system) =
+                (software::json(&all), crate::run::system::json(&sim::description::System::of(&plan)));
             println!(
                 "{}",
-                json!({"v": 1, "type": "software", "scenario": scenario.name, "software": software::json(&all)})
+                json!({"v": 1, "type": "software", "scenario": scenario.name, "software": software, "system": system})
             );
         } else {
-            println!(
-                "{}",
-                harmless(&format!(
-                    "{} runs:\n{}",
-                    scenario.name,
-                    conclusion::summary(&software::of(&all)).join("\n")
-                ))
-            );
+            println!("{}", harmless(&format!("{} runs:\n{}", scenario.name, lines.join("\n"))));
         }
     }
 }
@@ -320,7 +317,7 @@ fn finished(
         "without-fault": summary.without_fault, "sweeps": how.sweeps,
         "partitions": summary.partitions, "minorities-asked": summary.minorities_asked,
         "longest-outage": report.longest.as_ref().map(|(outage, _)| crate::forms::json::outage(*outage)), "sim-ns": summary.sim_ns,
-        "wall-ns": summary.wall_ns, "guided": summary.guided, 
+        "wall-ns": summary.wall_ns, "guided": summary.guided,
         "timed-out": summary.timed_out, "not-tried": how.left, "lost": summary.lost, "interrupted": summary.interrupted})
 }
 

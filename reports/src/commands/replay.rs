@@ -11,12 +11,12 @@ use crate::run::moment::{Listener, Stopper};
 use crate::run::reproduce::{self, Reproduce};
 use crate::run::words;
 use anyhow::{Context, Result, bail};
-use programs::effects;
 use scenarios::diff;
 use scenarios::replay::{self, Comparison, Difference, Recorded, Replay};
 use scenarios::runner::{self, Options, RunReport};
 use scenarios::store::Broken;
 use serde_json::{Value, json};
+use sim::description::{Work, Workload};
 use sim::history::Observer;
 use sim::plan::Plan;
 use sim::trace::Divergence;
@@ -197,11 +197,7 @@ fn search(
     let (broken, run) = (report.broken(), recorded.run.as_ref());
     let is_gone = |then: &Broken| broken.iter().all(|now| now.fingerprint != then.fingerprint);
     let looks_fixed = run.map_or(broken.is_empty(), |(_, summary)| summary.violations.iter().any(is_gone));
-    let is_experiment = recorded
-        .plan
-        .settings
-        .get(programs::clients::PROTOCOL)
-        .is_some_and(|client| client == effects::CLIENT);
+    let is_experiment = Workload::of(&recorded.plan.settings).work == Work::Recording;
     let path = reproduce::quoted(&run.map_or(&arguments.run, |(run, _)| &run.folder).display().to_string());
     let set = arguments
         .set

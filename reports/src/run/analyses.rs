@@ -4,7 +4,8 @@ use super::analysis::{Analysis, Subject};
 use super::happened::Happened;
 use super::past::PastRun;
 use super::{
-    calls, cause, clues, damage, exits, likely, lost, software, stalls, troubles, unmodelled, unsynced,
+    calls, cause, clues, damage, exits, likely, lost, software, stalls, system, troubles, unmodelled,
+    unsynced,
 };
 
 /// Within a topic, they are shown in this order.
@@ -23,6 +24,7 @@ const ALL: &[fn(&Subject<'_>) -> Analysis] = &[
     unsynced::analysis,
     clues::analysis,
     calls::analysis,
+    system::analysis,
     software::analysis,
 ];
 

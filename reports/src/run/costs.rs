@@ -70,8 +70,8 @@ fn measure(
     });
     plan.drain_ns = plan.drain_ns.min(1_000_000_000);
     let (mut measurement, report) = metered(program, &plan, interrupted, |enough| enough)?;
-    let has_users = plan.workload.rate_per_s > 0.0
-        && plan.settings.get("workload.client").is_some_and(|client| client != "none");
+    let has_users =
+        plan.workload.rate_per_s > 0.0 && sim::description::Workload::of(&plan.settings).has_users();
     let has_failed = report.is_error || report.cut_off.is_none() && has_users;
     if let Some(why) = report.nothing_served.filter(|_| has_failed) {
         return Ok(Err(why));

@@ -16,6 +16,7 @@ mod choice;
 mod commands;
 mod compare;
 mod coverage;
+mod description;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod doctor;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

@@ -187,7 +187,7 @@ impl Description {
         let is_server =
             |one: &Instance| one.login().is_some() || one.product.runs_server(&one.config.command);
         match self.instance(unit).filter(is_server) {
-            _ if self.key(unit, "once") == "true"
+            _ if sim::description::runs_once(|key| self.key(unit, key))
                 || self.workload(unit).is_some_and(|one| one.kind.ends()) =>
             {
                 Kind::Job

@@ -6,6 +6,7 @@ use crate::write::quoted;
 use crate::{Project, Selection, select, workload};
 use anyhow::{Result, bail};
 use programs::known_products::{Config, Instance, Kind, Login, Product, Protocol};
+use sim::description::Workload;
 use sim::stack::{CLUSTER, listed_roles};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -58,8 +59,7 @@ impl Server {
     fn of((index, service): (usize, &Service)) -> Option<Self> {
         let instance =
             service.instance().filter(|one| one.product.kind.holds_data() && !one.manages_failover())?;
-        (service.runs_server() || instance.product.protocol == Protocol::Amqp || instance.replicates())
-            .then_some(())?;
+        (service.runs_server() || instance.replicates()).then_some(())?;
         let is_apart = |sign: char| !sign.is_alphanumeric() && !"-_.".contains(sign);
         let words = instance.config.told().split(is_apart).map(str::to_owned).collect();
         let (role, nodes) = (service.role(), service.deployment.replicas);
@@ -74,9 +74,9 @@ impl Server {
         self.instance.product.protocol
     }
 
-    /// Whether it is one of Kafka's controllers, which clients never reach.
+    /// Whether it is a controller of its cluster, which clients never reach.
     fn is_controller(&self) -> bool {
-        self.protocol() == Protocol::Kafka && self.instance.client() == Ok(None)
+        self.instance.product.forms_clusters() && self.instance.client() == Ok(None)
     }
 }
 
@@ -128,23 +128,13 @@ impl Group {
         Vec::from_iter(self.0.iter().map(|server| &*server.role)).join(", ")
     }
 
-    fn protocol(&self) -> Protocol {
-        self.0[0].protocol()
+    fn product(&self) -> &'static Product {
+        self.0[0].instance.product
     }
 
     /// Whether its members replace each other by themselves, unlike a primary and its replicas.
     fn fails_over(&self) -> bool {
-        self.nodes() > 1
-            && !matches!(self.protocol(), Protocol::Redis | Protocol::Postgres | Protocol::Memcached)
-    }
-
-    /// The seconds within which it usually serves.
-    fn start_seconds(&self) -> u64 {
-        match self.protocol() {
-            Protocol::Amqp | Protocol::MySql | Protocol::MongoDb => 15,
-            Protocol::Kafka => 8,
-            _ => 5,
-        }
+        self.nodes() > 1 && self.product().fails_over
     }
 
     /// The keys of `[workload]` for clients of it.
@@ -162,9 +152,10 @@ impl Group {
         let address =
             |server: &Server| format!("{}:{}", server.role, server.instance.port().unwrap_or_default());
         let target = Vec::from_iter(self.0.iter().map(address)).join(", ");
-        let has_copies = self.nodes() > 1 && matches!(self.protocol(), Protocol::Amqp | Protocol::Nats);
+        let client = self.product().protocol.scheme();
+        let has_copies = self.nodes() > 1 && Workload::named(client).is_some_and(|it| it.asks_for_copies);
         let texts = [
-            ("client", self.protocol().scheme()),
+            ("client", client),
             ("target", &target),
             ("storage", if has_copies { "replicated" } else { "" }),
             ("user", user),
@@ -225,8 +216,7 @@ fn choose(project: &Project, groups: &[Group], tests_cluster: bool) -> Option<us
     if project.cluster.is_some() || !tests_cluster && (has_front || workload::has_store(&project.services)) {
         return None;
     }
-    let open =
-        (0..).zip(groups).filter(|(_, group)| tests_cluster || group.0[0].instance.product.forms_clusters());
+    let open = (0..).zip(groups).filter(|(_, group)| tests_cluster || group.product().forms_clusters());
     if let Some((_, target)) = project.workload.iter().find(|(key, _)| key == "target") {
         let first = listed_roles(target.trim_matches('"')).next()?.split(':').next()?;
         return open
@@ -271,7 +261,12 @@ impl Tested {
     }
 
     fn start_seconds(&self) -> u64 {
-        self.others.iter().chain([&self.group]).map(Group::start_seconds).max().unwrap_or_default()
+        self.others
+            .iter()
+            .chain([&self.group])
+            .map(|group| group.product().start_seconds)
+            .max()
+            .unwrap_or_default()
     }
 
     /// The scenario's keys for its length, its disks and its network.
@@ -282,17 +277,13 @@ impl Tested {
             text,
             "# Faults meet a cluster whose first files are on disk.\ndisk.warm = \"{start}s\""
         );
-        if self.group.protocol() == Protocol::Kafka {
-            text.push_str("# Without a leader, controllers ask each other as often as the network allows.\n");
-            text.push_str("network.same-rack = \"2ms\"\n");
-        }
-        text
+        text + self.group.product().scenario_lines
     }
 
     /// Its faults. They begin only after a confirmed write, and so never hit a cluster that hasn't formed.
     pub(super) fn faults(&self) -> String {
         let Self { group, others, .. } = self;
-        let fact = if group.0[0].instance.product.kind == Kind::Broker { "confirm" } else { "written" };
+        let fact = if group.product().kind == Kind::Broker { "confirm" } else { "written" };
         let after =
             format!("{{ fact = \"{fact}\", from = \"{}s\", delay = \"2s..16s\" }}", self.start_seconds());
         let mut text = String::new();
@@ -319,7 +310,7 @@ impl Tested {
         for (index, group) in
             [group].into_iter().chain(others).enumerate().filter(|(_, group)| group.nodes() > 1)
         {
-            let has_leader = index == 0 && !matches!(group.protocol(), Protocol::Amqp | Protocol::MySql);
+            let has_leader = index == 0 && group.product().shows_leader;
             let (name, first) = match has_leader {
                 true => ("leader", format!("leader-of = \"{roles}\"")),
                 false => (&*group.0[0].role, format!("role = \"{}\", count = 1", group.roles())),

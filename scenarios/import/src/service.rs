@@ -13,7 +13,7 @@ use crate::shipped::Pin;
 use crate::variables::{self, EnvFile, Variables};
 use crate::{command, role_name, shell};
 use programs::cluster::StandIn;
-use programs::known_products::{Config, Instance, PRODUCTS, Product, Protocol};
+use programs::known_products::{Config, Instance, Product, Protocol};
 use sim::plan::CLIENT_ROLE;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -207,8 +207,7 @@ impl Service {
         match self.known() {
             Some(product) => product.data_folders.iter().any(is_within) && !is_read,
             // Any application may have a folder such as `/data`.
-            None => PRODUCTS
-                .iter()
+            None => Product::all()
                 .flat_map(|product| product.data_folders)
                 .any(|folder| folder.matches('/').count() > 1 && is_within(folder)),
         }

@@ -5,7 +5,7 @@ use super::files::{matching, read_text};
 use super::routes::Routes;
 use super::service::Service;
 use super::write::quoted;
-use programs::known_products::{Login, PRODUCTS, Product, Protocol, UrlOption};
+use programs::known_products::{Login, Product, Protocol, UrlOption};
 
 /// Words in the names of services that users reach, the likeliest first.
 const FRONTS: [&str; 7] = ["proxy", "gateway", "api", "backend", "web", "app", "server"];
@@ -185,9 +185,8 @@ pub(super) fn front(Project { services, cluster, .. }: &Project) -> Option<&Serv
     let entrances = cluster.as_ref().map(|cluster| cluster.entrances().0).unwrap_or_default();
     let rank = |service: &&Service| {
         let text = format!("{} {}", service.name, service.image).to_ascii_lowercase();
-        let is_web_server = PRODUCTS
-            .iter()
-            .any(|product| product.protocol == Protocol::Http && text.contains(product.name()));
+        let is_web_server =
+            Product::all().any(|product| product.protocol == Protocol::Http && text.contains(product.name()));
         let place = if is_web_server { None } else { FRONTS.iter().position(|word| text.contains(word)) };
         // An unknown store has ports too, but needs no other service.
         let may_be_store =
@@ -213,7 +212,7 @@ fn serves_only_files(service: &Service) -> bool {
 /// The texts of its files for a web server, which an application's image may also contain.
 pub(super) fn configurations(service: &Service) -> Vec<String> {
     let is_for_server = |target: &str| {
-        PRODUCTS.iter().filter_map(|product| product.sites).any(|sites| target.starts_with(sites.folder))
+        Product::all().filter_map(|product| product.sites).any(|sites| target.starts_with(sites.folder))
     };
     let own = service.files.iter().chain(&service.mounts).filter(|(_, target)| is_for_server(target));
     let files = own.flat_map(|(source, _)| {

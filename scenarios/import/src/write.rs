@@ -254,7 +254,7 @@ fn order(service: &Service, all: &[Service]) -> Vec<(&'static str, String)> {
         awaited.any(|(name, how)| *how == condition && *name == service.name)
     };
     if is_awaited(Condition::Completed) {
-        keys.push(("once", "true".to_owned()));
+        keys.push((sim::description::ONCE, "true".to_owned()));
     } else {
         let is_server = service.runs_server() || service.is_published;
         keys.extend(workload::port(service).filter(|_| is_server).map(|port| ("ready", port.to_string())));

@@ -96,7 +96,7 @@ fn asking(system: &Plan, ids: &[&str], is_screening: bool) -> Plan {
         Command::Ask { ids: ids.iter().map(|id| (*id).to_owned()).collect(), is_screening }.plan(system);
     for Interruption { role, .. } in ids.iter().filter_map(|id| Interruption::of_first_start(id)) {
         // A remembered migration wouldn't run.
-        if setting(system, &format!("{role}.once")) == "true" {
+        if sim::description::runs_once(|key| setting(system, &format!("{role}.{key}"))) {
             plan.settings.insert(format!("{role}.remember"), "false".to_owned());
         }
     }

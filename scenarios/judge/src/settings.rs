@@ -186,7 +186,7 @@ pub(crate) fn scripted(system: &Plan) -> Plan {
     let mut plan =
         Plan { duration_ns, drain_ns: 1_000_000_000, workload, faults: Vec::new(), ..system.clone() };
     plan.settings.retain(|name, _| name != AIMS && !name.ends_with("-during"));
-    plan.settings.insert(clients::PROTOCOL.to_owned(), clients::query::CLIENT.to_owned());
+    sim::description::Workload::APP.choose(&mut plan.settings);
     plan
 }
 

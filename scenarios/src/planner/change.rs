@@ -6,6 +6,7 @@
 use super::Draw;
 use crate::scenario::{Change, FaultSpec, When};
 use crate::target::draw_duration;
+use sim::description::runs_once;
 use sim::fault::{Fault, GracefulStop, Inject, On};
 use sim::rng::Stream;
 use sim::stack::{FILES, IMAGE};
@@ -36,6 +37,7 @@ pub(super) fn draw(fault: &FaultSpec, change: &Change, from: &Draw<'_>) -> Vec<F
         draw_duration(range, &mut Stream::named(from.seed, &format!("faults/{}/{what}", fault.name)))
     };
     let key = |role: &str, key: &str| from.settings.get(&format!("{role}.{key}")).map_or("", String::as_str);
+    let ends = |role: &str| runs_once(|name| key(role, name));
     let depth = |role: &str| {
         let awaited = |roles: &BTreeSet<&str>| {
             BTreeSet::from_iter(roles.iter().flat_map(|role| key(role, "after").split_whitespace()))
@@ -44,7 +46,7 @@ pub(super) fn draw(fault: &FaultSpec, change: &Change, from: &Draw<'_>) -> Vec<F
         levels.take_while(|roles| !roles.is_empty()).take(from.nodes.len()).count()
     };
     let mut nodes = Vec::from_iter(from.nodes.iter().filter(|node| change.roles.contains_key(&node.role)));
-    nodes.sort_by_cached_key(|node| (depth(&node.role), key(&node.role, "once") != "true"));
+    nodes.sort_by_cached_key(|node| (depth(&node.role), !ends(&node.role)));
     let steps = Vec::from_iter(nodes.chunk_by(|one, other| change.is_together && one.role == other.role));
     let (begun_ns, length_ns) = (drawn("at", at_ns), drawn("for", &fault.length_ns));
     let back =
@@ -54,9 +56,9 @@ pub(super) fn draw(fault: &FaultSpec, change: &Change, from: &Draw<'_>) -> Vec<F
     for (suffix, begun_ns) in [("", begun_ns)].into_iter().chain(back) {
         for (number, step) in (0..).zip(&steps) {
             let nodes = step.iter().map(|node| node.name.clone()).collect();
-            let inject = match key(&step[0].role, "once") {
-                "true" => Inject::Restart(On { nodes }),
-                _ => Inject::GracefulStop(GracefulStop { nodes, grace_ns: away_ns }),
+            let inject = match ends(&step[0].role) {
+                true => Inject::Restart(On { nodes }),
+                false => Inject::GracefulStop(GracefulStop { nodes, grace_ns: away_ns }),
             };
             let (name, start_ns) =
                 (format!("{}{suffix}.{}", fault.name, number + 1), begun_ns + number * step_ns);

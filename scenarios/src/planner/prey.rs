@@ -7,10 +7,9 @@ use super::deal::LIKELY;
 use crate::kinds::{self, Group, Kind};
 use crate::scenario::{Injection, MEMORY_BYTES};
 use crate::stratified;
+use sim::description::System;
 use sim::plan::NodePlan;
 use sim::rng::Stream;
-use sim::stack::{RUN, program_roles};
-use std::collections::{BTreeMap, BTreeSet};
 
 /// How much more often each of the [`LIKELY`] kinds is drawn than another kind.
 const LIKELY_WEIGHT: usize = 4;
@@ -34,30 +33,13 @@ pub(super) struct Prey {
 }
 
 impl Prey {
-    pub(super) fn of(nodes: &[NodePlan], settings: &BTreeMap<String, String>, stores: &[&str]) -> Self {
-        let programs: BTreeSet<&str> = program_roles(settings).collect();
-        let option =
-            |role: &str, key: &str| settings.get(&format!("{role}.{key}")).map_or("", String::as_str);
-        let serving: BTreeSet<&str> =
-            nodes.iter().filter(|node| !node.is_client()).map(|node| node.role.as_str()).collect();
-        let is_own = serving.iter().any(|role| !programs.contains(role));
-        if is_own {
+    pub(super) fn of(nodes: &[NodePlan], system: &System) -> Self {
+        if system.roles.iter().any(|role| !role.is_program) {
             return Self::default();
         }
-        // Whatever others wait for or have the address of keeps something for them.
-        let names = |role: &str, other: &str| {
-            let keys = [RUN, "env", "after"].map(|key| option(other, key));
-            other != role && keys.iter().any(|text| has_word(text, role))
-        };
-        let is_asked =
-            |role: &str| serving.iter().any(|other| option(other, "once") != "true" && names(role, other));
-        let holds_data = |role: &str| {
-            let run = option(role, RUN);
-            is_asked(role) || stores.iter().any(|store| has_word(run, store))
-        };
-        let roles = serving.iter().filter(|role| option(role, "once") != "true");
-        let roles: Vec<(String, bool)> = roles.map(|role| ((*role).to_owned(), holds_data(role))).collect();
-        let has_names = serving.iter().any(|role| serving.iter().any(|other| names(role, other)));
+        let servers = system.roles.iter().filter(|role| role.is_server());
+        let roles = servers.map(|role| (role.name.clone(), role.holds_data.value)).collect();
+        let has_names = system.roles.iter().any(|role| role.names_others);
         let has_memory_limit = nodes.iter().any(|node| !node.is_client() && node.memory_bytes < MEMORY_BYTES);
         Self { roles, has_names, has_memory_limit }
     }
@@ -147,28 +129,4 @@ fn drawn_kind(kinds: &[&'static Kind], rng: &mut Stream) -> &'static Kind {
     let weight = |kind: &Kind| if LIKELY.contains(&kind.word) { LIKELY_WEIGHT } else { 1 };
     let kinds: Vec<&'static Kind> = kinds.iter().flat_map(|kind| vec![*kind; weight(kind)]).collect();
     rng.pick(&kinds).expect("a block has a kind")
-}
-
-/// Whether `text` has `word`, possibly followed by a node's number: `redis` in `redis://redis-1:6379` and `/usr/bin/redis`.
-fn has_word(text: &str, word: &str) -> bool {
-    let is_letter = |letter: char| letter.is_alphanumeric() || letter == '_';
-    text.match_indices(word).any(|(at, _)| {
-        let (before, after) = (&text[..at], &text[at + word.len()..]);
-        !before.ends_with(|letter| is_letter(letter) || letter == '-') && !after.starts_with(is_letter)
-    })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_role_is_found_in_addresses_and_commands() {
-        for text in ["redis://redis-1:6379", "HOST=redis", "/usr/bin/redis --port 1", "db redis"] {
-            assert!(has_word(text, "redis"), "{text}");
-        }
-        for text in ["redistribute", "my-redis", "predis", ""] {
-            assert!(!has_word(text, "redis"), "{text}");
-        }
-    }
 }

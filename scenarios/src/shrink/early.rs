@@ -69,8 +69,7 @@ fn suspects(plan: &Plan, damage: &Damage, needs_time: bool) -> Vec<Plan> {
             (first_ns + to_ns - from_ns + rest_ns).next_multiple_of(SECOND),
         ))
     };
-    let mut plans = Vec::from_iter(sets.iter().filter_map(only));
-    plans.iter_mut().for_each(|plan| crate::planner::revise(&mut plan.settings, &plan.nodes));
+    let plans = Vec::from_iter(sets.iter().filter_map(only));
     // Without the other faults it is another run, in which another node leads. So a failure may need a few seeds to return.
     let reseeded = |plan: &Plan, more: u64| match more {
         0 => plan.clone(),

@@ -14,6 +14,7 @@ use super::start::Start;
 use super::system::System;
 use super::{SECOND_NS, setting};
 use anyhow::Result;
+use sim::description::Workload;
 use sim::fault::{Inject, On};
 use sim::plan::Plan;
 use std::sync::{Mutex, PoisonError};
@@ -31,7 +32,7 @@ const LOSS: u64 = 10;
 /// The questions about capacity. They need users whose load hogwash sets.
 pub(crate) fn questions(plan: &Plan, roles: &[Role]) -> Vec<Question> {
     let ask = |kind, name: &str| Question::new(kind, &[], name.to_owned()).last_if(true);
-    if plan.workload.rate_per_s <= 0.0 || matches!(setting(plan, "workload.client"), "" | "none") {
+    if plan.workload.rate_per_s <= 0.0 || !Workload::of(&plan.settings).has_users() {
         return Vec::new();
     }
     let mut all = vec![

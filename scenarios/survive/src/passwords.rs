@@ -54,8 +54,10 @@ pub(crate) fn questions(plan: &Plan, links: &BTreeSet<Link>) -> Vec<Question> {
     let settings = plan.revealed_settings();
     let question = |store: &str| {
         let accounts = Some(Role::in_plan(&settings, store).accounts()).filter(|all| !all.is_empty())?;
-        let is_client =
-            |link: &&Link| link.to == store && crate::setting(plan, &format!("{}.once", link.from)) != "true";
+        let is_client = |link: &&Link| {
+            link.to == store
+                && !sim::description::runs_once(|key| crate::setting(plan, &format!("{}.{key}", link.from)))
+        };
         let names = Vec::from_iter(links.iter().filter(is_client).map(|link| link.from.as_str()));
         let clients = Vec::from_iter(names.iter().map(|name| Role::in_plan(&settings, name)));
         let can_follow = clients.iter().all(|client| !client.places(&accounts).is_empty());

@@ -10,6 +10,7 @@ use super::roles::{self, Link, Role};
 use super::routes::Pairs;
 use super::start::Start;
 use super::stores;
+use sim::description::Workload;
 use sim::fault::{Cut, Inject};
 use sim::plan::Plan;
 use std::collections::BTreeSet;
@@ -95,7 +96,7 @@ pub fn experiments(start: &Start) -> Vec<Question> {
 
 /// Whether the system may have aimed questions, which only its run without faults tells.
 pub fn may_aim(plan: &Plan) -> bool {
-    stores::has_app_users(plan) || super::setting(plan, "workload.client") == "web"
+    Workload::of(&plan.settings).is_application()
 }
 
 /// The questions as far as they are known without a run: their links are guessed from settings.

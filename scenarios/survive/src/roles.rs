@@ -75,11 +75,12 @@ impl Role {
             nodes: plan.nodes.iter().filter(|node| node.role == name).map(|node| node.name.clone()).collect(),
             replicas: plan.nodes.iter().filter(|node| node.role == name).count(),
             is_cache: instance.as_ref().map(Instance::kind).is_some_and(is_cache)
+                || key(sim::description::DUTY) == "cache"
                 || setting(plan, "workload.caches").split_whitespace().any(|cache| cache == name),
             instance,
             is_outside: key("outside") == "true",
             is_program: !key("run").is_empty() || !key("image").is_empty(),
-            is_once: key("once") == "true",
+            is_once: sim::description::runs_once(key),
             restart: match key("restart") {
                 "never" => Restart::Never,
                 "systemd" | "on-failure" => Restart::Limited,

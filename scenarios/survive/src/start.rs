@@ -22,6 +22,7 @@ use pages::Pages;
 use programs::cluster::Setup;
 use programs::images::{Origin, origins};
 use serde::{Deserialize, Serialize};
+use sim::description::{Work, Workload};
 use sim::history::{Fact, FailureKind};
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
@@ -188,7 +189,7 @@ impl System<'_> {
         loop {
             let mut plan = self.plan.clone();
             // The judge has already tried what a description offers.
-            if !has_guesses && setting(&plan, "workload.client") == "web" {
+            if !has_guesses && Workload::of(&plan.settings).work == Work::Pages {
                 plan.settings
                     .insert("workload.openapi".to_owned(), programs::clients::NO_DESCRIPTION.to_owned());
             }

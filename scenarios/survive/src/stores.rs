@@ -1,6 +1,7 @@
 //! The stores that clients use: the service itself, and those beside it to which they write probe keys.
 
 use super::{roles, setting};
+use sim::description::{Work, Workload};
 use sim::history::Id;
 use sim::plan::Plan;
 use std::collections::BTreeSet;
@@ -29,7 +30,7 @@ pub fn stores(plan: &Plan) -> Vec<Store> {
 
 /// Whether users use the whole application, and judge its effects. They only read the stores beside it.
 pub(crate) fn has_app_users(plan: &Plan) -> bool {
-    setting(plan, "workload.client") == programs::effects::CLIENT
+    Workload::of(&plan.settings).work == Work::Recording
 }
 
 /// The index of the store that the request `id` goes to.

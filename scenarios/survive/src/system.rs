@@ -23,6 +23,7 @@ use programs::known_products::{Kind, Protocol};
 use scenarios::runner::{LawReport, Options, RunReport, Until};
 use scenarios::sandbox::{self, Budget, Cut};
 use scenarios::store::Store;
+use sim::description::{Work, Workload};
 use sim::net::tap::{Reader, Written};
 use sim::plan::Plan;
 use sim::stack::Stack;
@@ -99,14 +100,15 @@ pub fn prepared(mut plan: Plan) -> Plan {
     plan.faults.clear();
     plan.expect.clear();
     plan.workload.steps.clear();
-    if !matches!(setting(&plan, "workload.client"), "" | "none") {
+    let workload = Workload::of(&plan.settings);
+    if workload.has_users() {
         for (key, value) in CLIENTS {
             plan.settings.entry(key.to_owned()).or_insert_with(|| value.to_owned());
         }
     }
     // Without `http-create`, users would ignore this write and only visit pages.
     let write = setting(&plan, "workload.http-write").to_owned();
-    if setting(&plan, "workload.client") == "web" && write.contains("{key}") {
+    if workload.work == Work::Pages && write.contains("{key}") {
         plan.settings.entry("workload.http-create".to_owned()).or_insert(write);
     }
     stores::spare_caches(&mut plan);

@@ -14,9 +14,10 @@ use crate::start::Start;
 use crate::system::System;
 use crate::{SECOND_NS, setting, stores, timetable};
 use anyhow::{Result, ensure};
-use programs::cluster::{Setup, Workload, needs_majority};
+use programs::cluster::{Setup, Workload};
 use scenarios::case::Case;
 use scenarios::diagnostics::nearest;
+use sim::description::{self, Work};
 use sim::plan::{Arrivals, Plan};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -226,7 +227,7 @@ impl Subject {
     /// Whether clients write and read again, so that they see lost data.
     fn checks_writes(&self) -> bool {
         let writes = stores::stores(&self.plan).len() > 1
-            || setting(&self.plan, "workload.client") != "web"
+            || description::Workload::of(&self.plan.settings).work != Work::Pages
             || !setting(&self.plan, "workload.http-create").is_empty();
         let writes = if stores::has_app_users(&self.plan) { judge::has_load(&self.plan) } else { writes };
         writes && !self.has_stand_ins
@@ -246,10 +247,12 @@ impl Subject {
             return false;
         };
         let image = |one: &Workload| setting(&self.plan, &format!("{}.image", one.role));
-        let is_product = own.is_known_store || needs_majority(image(own));
+        let is_product = own.is_known_store || sim::description::Product::image_needs_majority(image(own));
         // Other stores keep only their metadata in the likes of ZooKeeper.
-        let has_data =
-            |other: &Workload| image(other) == image(own) || !is_product && !needs_majority(image(other));
+        let has_data = |other: &Workload| {
+            image(other) == image(own)
+                || !is_product && !sim::description::Product::image_needs_majority(image(other))
+        };
         objects
             .callees(own)
             .any(|other| other.is_store && !other.is_cache && other.has_lasting_volume() && has_data(other))

@@ -6,7 +6,20 @@ use super::wire::{Wire, strange};
 use super::{About, Broker, Delivery, QUEUE, Trouble};
 use sim::history::Id;
 
-pub(super) const ABOUT: About = About { name: "amqp", port: 5672, has_one_writer: false, is_one_store: true };
+pub(super) const ABOUT: About = About {
+    settings: &[super::settings::STORAGE],
+    choices: super::mix::of_messages,
+    read_replicas: Some(|_| {
+        let why = "AMQP has no request that reads one replica of a queue";
+        Box::pin(std::future::ready(vec![super::reread::Reading::failed(
+            "each replica",
+            Trouble::refused(501, why),
+        )]))
+    }),
+    ..About::plain("amqp", 5672)
+};
+
+impl super::Operate for Connection {}
 
 /// Types of frames, and their last byte.
 const METHOD: u8 = 1;

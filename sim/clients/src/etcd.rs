@@ -6,6 +6,7 @@ mod watch;
 
 pub(super) use watch::read_replicas;
 
+use super::leader::Leader;
 use super::leader::{Replica, Standing};
 use super::mix::{self, Repertoire};
 use super::operations::LAST_CLIENT;
@@ -18,7 +19,14 @@ use sim::history::{Fact, Id, Version};
 use sim::node::record;
 use std::cell::RefCell;
 
-pub(super) const ABOUT: About = About { name: "etcd", port: 2379, has_one_writer: false, is_one_store: true };
+pub(super) const ABOUT: About = About {
+    repertoire: &REPERTOIRE,
+    // Its revisions show a lost write even after the next one.
+    choices: |_| super::mix::of_values(),
+    read_replicas: Some(|settings| Box::pin(read_replicas(settings))),
+    leader: Some(Leader::asked_anywhere::<Connection>()),
+    ..About::plain("etcd", 2379)
+};
 pub(super) const REPERTOIRE: Repertoire =
     Repertoire { operations: operations::OPERATIONS, ..Repertoire::PLAIN };
 

@@ -2,25 +2,11 @@
 
 use super::Protocol;
 use super::settings::{
-    ACKNOWLEDGE, BUCKET, CONSUMER_LAG, ISOLATION, MUST_KEEP, OPERATIONS, OPTIONS, PROTOCOL, RETENTION,
-    SETTINGS, STORAGE, WRITES_PER_KEY,
+    ACKNOWLEDGE, BUCKET, CONSUMER_LAG, ISOLATION, MUST_KEEP, OPERATIONS, OPTIONS, SETTINGS, WRITES_PER_KEY,
 };
+use sim::description::Workload;
 use std::collections::BTreeMap;
 
-const DATABASES: &[Protocol] = &[Protocol::Postgres, Protocol::Mysql];
-
-/// Settings that only some protocols have.
-const ONLY_OF: [(&str, &[Protocol]); 9] = [
-    (OPERATIONS, &[Protocol::Etcd, Protocol::Kafka, Protocol::Nats, Protocol::Zookeeper]),
-    (OPTIONS, &[Protocol::Kafka, Protocol::Nats]),
-    (RETENTION, &[Protocol::Nats]),
-    (ISOLATION, DATABASES),
-    (MUST_KEEP, DATABASES),
-    (STORAGE, &[Protocol::Amqp, Protocol::Nats]),
-    (ACKNOWLEDGE, Protocol::BROKERS),
-    (CONSUMER_LAG, Protocol::BROKERS),
-    (BUCKET, &[Protocol::S3]),
-];
 /// Settings for reads and writes of keys, which neither messages nor transactions have.
 const OF_KEYS: [&str; 6] = [
     WRITES_PER_KEY,
@@ -31,6 +17,23 @@ const OF_KEYS: [&str; 6] = [
     "workload.order",
 ];
 
+/// The settings that only some protocols have, and that `protocol` has.
+fn own_settings(protocol: Protocol) -> Vec<&'static str> {
+    let (about, is_broker) = (protocol.about(), protocol.is_broker());
+    let general = [
+        (OPERATIONS, !about.repertoire.operations.is_empty()),
+        (OPTIONS, !about.repertoire.options.is_empty()),
+        (ACKNOWLEDGE, is_broker),
+        (CONSUMER_LAG, is_broker),
+    ];
+    general
+        .into_iter()
+        .filter(|(_, has)| *has)
+        .map(|(name, _)| name)
+        .chain(about.settings.iter().copied())
+        .collect()
+}
+
 /// Checks that the clients use each of the `changed` settings that only some clients have.
 ///
 /// # Errors
@@ -40,18 +43,19 @@ pub fn check_settings(changed: &BTreeMap<String, String>) -> Result<(), String> 
         let default = SETTINGS.iter().find(|setting| setting.name == *name).map(|setting| setting.default);
         changed.get(*name).is_some_and(|value| Some(value.as_str()) != default)
     };
-    // A scenario may leave the choice to each seed.
-    for client in changed.get(PROTOCOL).map_or("none", String::as_str).split('|').map(str::trim) {
-        let is_in = |protocols: &[Protocol]| Protocol::of(client).is_some_and(|one| protocols.contains(&one));
-        if let Some((name, protocols)) = ONLY_OF.iter().find(|(name, of)| is_set(name) && !is_in(of)) {
-            let names: Vec<_> =
-                protocols.iter().map(|protocol| format!("`{}`", protocol.about().name)).collect();
+    for client in Workload::possible(changed).into_iter().map(|workload| workload.name) {
+        let protocol = Protocol::of(client);
+        let own = protocol.map(own_settings).unwrap_or_default();
+        let mut special = Protocol::ALL.iter().flat_map(|protocol| own_settings(*protocol));
+        if let Some(name) = special.find(|name| is_set(name) && !own.contains(name)) {
+            let others = Protocol::ALL.iter().filter(|other| own_settings(**other).contains(&name));
+            let names = Vec::from_iter(others.map(|other| format!("`{}`", other.about().name)));
             return Err(format!("`{name}` needs the client {}, not `{client}`", names.join(" or ")));
         }
-        Protocol::of(client).map_or(Ok(()), |protocol| check_words(changed, protocol))?;
-        let (who, lacking): (_, &[&[&str]]) = if is_in(Protocol::BROKERS) {
+        protocol.map_or(Ok(()), |protocol| check_words(changed, protocol))?;
+        let (who, lacking): (_, &[&[&str]]) = if protocol.is_some_and(Protocol::is_broker) {
             ("clients of a broker", &[&OF_KEYS, &["workload.keys", "workload.reads", "workload.database"]])
-        } else if is_in(&[Protocol::S3]) {
+        } else if own.contains(&BUCKET) {
             ("clients of S3", &[&["workload.database"]])
         } else if is_set(&ISOLATION) {
             ("transactions", &[&OF_KEYS, &["workload.value-bytes", "workload.converge"]])
@@ -72,7 +76,7 @@ pub fn check_settings(changed: &BTreeMap<String, String>) -> Result<(), String> 
 
 /// Checks that `protocol` has each operation and option.
 fn check_words(changed: &BTreeMap<String, String>, protocol: Protocol) -> Result<(), String> {
-    let repertoire = protocol.repertoire();
+    let repertoire = protocol.about().repertoire;
     let operations = Vec::from_iter(repertoire.operations.iter().map(|it| it.word).chain([super::mix::ALL]));
     for (name, known) in
         [(OPERATIONS, operations), (OPTIONS, [repertoire.options, repertoire.risky_options].concat())]

@@ -12,8 +12,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::time::Duration;
 
-pub(super) const ABOUT: About =
-    About { name: "http", port: 8080, has_one_writer: false, is_one_store: false };
+pub(super) const ABOUT: About = About::of_any_service("http", 8080);
+
+impl super::Operate for Connection {}
 
 /// Redirections that are followed for one request.
 const REDIRECTIONS_MOST: usize = 5;

@@ -8,6 +8,7 @@ mod topic;
 
 pub(super) use topic::read_replicas;
 
+use super::leader::Leader;
 use super::leader::{Replica, Standing};
 use super::messages::{self, Place};
 use super::mix::Repertoire;
@@ -19,8 +20,14 @@ use sim::history::{Entry, Fact, Id};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 
-pub(super) const ABOUT: About =
-    About { name: "kafka", port: 9092, has_one_writer: false, is_one_store: true };
+pub(super) const ABOUT: About = About {
+    needs_preparation: true,
+    repertoire: &REPERTOIRE,
+    choices: super::mix::of_messages,
+    read_replicas: Some(|settings| Box::pin(read_replicas(settings))),
+    leader: Some(Leader::asked_at_targets::<Connection>()),
+    ..About::plain("kafka", 9092)
+};
 pub(super) const REPERTOIRE: Repertoire = Repertoire {
     operations: operations::OPERATIONS,
     options: &["idempotent", "partitions", "small-segments", "flush"],

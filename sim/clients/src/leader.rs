@@ -3,11 +3,11 @@
 //! A product is known by the answer on its port, so it doesn't matter which script or image starts it.
 
 use super::settings::{Endpoint, Settings};
-use super::{Protocol, Speak, Trouble, etcd, http, kafka, mongodb, mysql, nats, postgres, redis, zookeeper};
+use super::{Protocol, Speak, Trouble, http};
 #[cfg(not(live))]
 use sim::fault::needs_leader;
 use sim::history::Fact;
-use sim::stack::Process;
+use sim::stack::{Process, Task};
 use sim::task::spawn;
 use sim::time::{sleep, timeout};
 use std::cell::Cell;
@@ -56,6 +56,24 @@ pub(super) trait Replica: Sized {
     fn standing(&mut self) -> impl Future<Output = Result<Standing, Trouble>> + Send;
 }
 
+/// How the nodes of a product are asked whether they lead.
+pub(super) struct Leader {
+    poll: fn(Settings, u16) -> Task,
+    is_asked_anywhere: bool,
+}
+
+impl Leader {
+    /// On any node, at the usual port and without a password, unless clients know better.
+    pub(super) const fn asked_anywhere<R: Replica + Send + 'static>() -> Self {
+        Self { poll: |settings, port| Box::pin(poll::<R>(settings, port)), is_asked_anywhere: true }
+    }
+
+    /// Only where clients use it, since it would log each guessed login as an error.
+    pub(super) const fn asked_at_targets<R: Replica + Send + 'static>() -> Self {
+        Self { is_asked_anywhere: false, ..Self::asked_anywhere::<R>() }
+    }
+}
+
 /// Watches the current node's program, if a fault needs its role's leader and the role has no command for that.
 pub(super) fn watch(process: &Process) {
     let (deployment, node) = (&process.deployment, &process.node);
@@ -65,8 +83,9 @@ pub(super) fn watch(process: &Process) {
     }
     let stores = Settings::all(deployment);
     // Clients know the port and the login.
-    let as_clients = |protocols: &[Protocol]| {
-        stores.iter().filter(|store| protocols.contains(&store.protocol)).find_map(|store| {
+    let as_clients = |protocol: Protocol| {
+        let product = protocol.workload().product();
+        stores.iter().filter(|store| store.protocol.workload().product() == product).find_map(|store| {
             let own =
                 store.targets.iter().chain(&store.replicas).find(|endpoint| endpoint.node == node.name)?;
             Some((store.clone(), own.port))
@@ -77,31 +96,19 @@ pub(super) fn watch(process: &Process) {
         settings.login.password.clear();
         (settings, port)
     };
-    let either = |protocols: &[Protocol]| {
-        as_clients(protocols).unwrap_or_else(|| usual(protocols[0], protocols[0].about().port))
-    };
-    spawn(poll::<etcd::Connection>(either(&[Protocol::Etcd])));
-    spawn(poll::<redis::Connection>(either(&[Protocol::Redis, Protocol::RedisStreams])));
-    spawn(poll::<mongodb::Connection>(either(&[Protocol::Mongodb])));
-    spawn(poll::<nats::Connection>(either(&[Protocol::Nats])));
-    spawn(poll::<Consul>(usual(Protocol::Http, CONSUL_PORT)));
-    // These would log each guessed login as an error.
-    if let Some(known) = as_clients(&[Protocol::Postgres]) {
-        spawn(poll::<postgres::Connection>(known));
+    for protocol in Protocol::ALL.iter().copied() {
+        let Some(leader) = &protocol.about().leader else { continue };
+        let guessed = || leader.is_asked_anywhere.then(|| usual(protocol, protocol.about().port));
+        if let Some((settings, port)) = as_clients(protocol).or_else(guessed) {
+            spawn((leader.poll)(settings, port));
+        }
     }
-    if let Some(known) = as_clients(&[Protocol::Mysql]) {
-        spawn(poll::<mysql::Connection>(known));
-    }
-    if let Some(known) = as_clients(&[Protocol::Kafka]) {
-        spawn(poll::<kafka::Connection>(known));
-    }
-    if let Some(known) = as_clients(&[Protocol::Zookeeper]) {
-        spawn(poll::<zookeeper::Status>(known));
-    }
+    let (settings, port) = usual(Protocol::Http, CONSUL_PORT);
+    spawn(poll::<Consul>(settings, port));
 }
 
 /// Records whenever the program on `port` begins to lead or to follow.
-async fn poll<R: Replica>((settings, port): (Settings, u16)) {
+async fn poll<R: Replica>(settings: Settings, port: u16) {
     // It may listen on only one of them.
     let endpoints = ["localhost".to_owned(), sim::node::name()].map(|node| Endpoint { node, port });
     let (mut kept, mut known) = (None::<R>, None);

@@ -8,6 +8,7 @@
 //! To add a protocol, write a file with its `ABOUT` and its `Speak` or `Broker` (`memcached.rs` and `redis_streams.rs` are
 //! short), add a line to `protocols!`, and test it in `sim/programs/tests/clients.rs`. The compiler reports what is missing.
 
+mod about;
 mod agent;
 mod amqp;
 mod binary;
@@ -57,28 +58,29 @@ pub use messages::note_syncing;
 pub use mix::choices;
 pub use operations::{client, client_with};
 pub use publish::publish;
-pub use settings::{PROTOCOL, SETTINGS};
+pub use settings::SETTINGS;
 pub use staying::stay;
 pub use web::{FAILING_PAGES, HOME_ANSWER, LANDING_PAGE, LOOPING_PAGES, NO_DESCRIPTION};
 
+use about::About;
 use messages::Place;
-use mix::Repertoire;
-use reread::Reading;
 use settings::{Endpoint, Settings};
+use sim::description::Workload;
 use sim::history::Id;
 use sim::rng::Stream;
 use trouble::{Trouble, Why};
 
-/// A protocol's properties.
-struct About {
-    /// Its name in scenarios, and as the scheme of a URL.
-    name: &'static str,
-    /// The default port.
-    port: u16,
-    /// Whether only one node takes writes, and the others refuse them.
-    has_one_writer: bool,
-    /// Whether several targets are replicas of one store, rather than servers that may each have their own.
-    is_one_store: bool,
+/// A connection that makes the operations of its protocol's repertoire. [`mix::operations!`] implements it for those that have any.
+trait Operate {
+    /// Makes what the workload needs, such as its topic.
+    async fn get_ready(&mut self) -> Result<(), Trouble> {
+        Ok(())
+    }
+
+    /// Makes the operation that has this `word`.
+    async fn operate(&mut self, word: &str, _rng: &mut Stream) -> Result<(), Trouble> {
+        Err(lacks(word))
+    }
 }
 
 /// A connection that reads and writes keys.
@@ -158,7 +160,7 @@ macro_rules! protocols {
             const ALL: &[Self] = &[$(Self::$name,)+ $(Self::$broker),+];
             const BROKERS: &[Self] = &[$(Self::$broker),+];
             /// The choices of `workload.client`.
-            const WORDS: &[&str] = &["none", $($word,)+ $($broker_word,)+ query::CLIENT];
+            const WORDS: &[&str] = &[Workload::NONE.name, $($word,)+ $($broker_word,)+ Workload::APP.name];
 
             fn about(self) -> &'static About {
                 match self { $(Self::$name => &$file::ABOUT,)+ $(Self::$broker => &$broker_file::ABOUT),+ }
@@ -187,23 +189,23 @@ macro_rules! protocols {
             }
 
             async fn get(&mut self, key: &str, is_local: bool) -> Result<Option<String>, Trouble> {
-                match self { $(Self::$name(connection) => connection.get(key, is_local).await,)+ _ => Err(lacks("keys")) }
+                match self { $(Self::$name(connection) => connection.get(key, is_local).await,)+ $(Self::$broker(_))|+ => Err(lacks("keys")) }
             }
 
             async fn set(&mut self, key: &str, value: &str) -> Result<(), Trouble> {
-                match self { $(Self::$name(connection) => connection.set(key, value).await,)+ _ => Err(lacks("keys")) }
+                match self { $(Self::$name(connection) => connection.set(key, value).await,)+ $(Self::$broker(_))|+ => Err(lacks("keys")) }
             }
 
             fn can_delete(&self) -> bool {
-                match self { $(Self::$name(connection) => connection.can_delete(),)+ _ => false }
+                match self { $(Self::$name(connection) => connection.can_delete(),)+ $(Self::$broker(_))|+ => false }
             }
 
             async fn delete(&mut self, key: &str) -> Result<(), Trouble> {
-                match self { $(Self::$name(connection) => connection.delete(key).await,)+ _ => Err(lacks("keys")) }
+                match self { $(Self::$name(connection) => connection.delete(key).await,)+ $(Self::$broker(_))|+ => Err(lacks("keys")) }
             }
 
             async fn admit(&mut self) -> Result<(), Trouble> {
-                match self { $(Self::$name(connection) => connection.admit().await,)+ _ => Ok(()) }
+                match self { $(Self::$name(connection) => connection.admit().await,)+ $(Self::$broker(_))|+ => Ok(()) }
             }
 
             fn is_idle(&mut self) -> bool {
@@ -214,19 +216,33 @@ macro_rules! protocols {
             }
 
             fn keeps_data(&self) -> bool {
-                match self { $(Self::$name(connection) => connection.keeps_data(),)+ _ => false }
+                match self { $(Self::$name(connection) => connection.keeps_data(),)+ $(Self::$broker(_))|+ => false }
+            }
+
+            async fn prepare(&mut self) -> Result<(), Trouble> {
+                match self {
+                    $(Self::$name(connection) => connection.get_ready().await,)+
+                    $(Self::$broker(connection) => connection.get_ready().await,)+
+                }
+            }
+
+            async fn operate(&mut self, word: &str, rng: &mut Stream) -> Result<(), Trouble> {
+                match self {
+                    $(Self::$name(connection) => connection.operate(word, rng).await,)+
+                    $(Self::$broker(connection) => connection.operate(word, rng).await,)+
+                }
             }
 
             async fn publish(&mut self, id: Id, body: &str) -> Result<Option<Place>, Trouble> {
-                match self { $(Self::$broker(connection) => connection.publish(id, body).await,)+ _ => Err(lacks("queues")) }
+                match self { $(Self::$broker(connection) => connection.publish(id, body).await,)+ $(Self::$name(_))|+ => Err(lacks("queues")) }
             }
 
             async fn fetch(&mut self) -> Result<Option<Delivery>, Trouble> {
-                match self { $(Self::$broker(connection) => connection.fetch().await,)+ _ => Err(lacks("queues")) }
+                match self { $(Self::$broker(connection) => connection.fetch().await,)+ $(Self::$name(_))|+ => Err(lacks("queues")) }
             }
 
             async fn acknowledge(&mut self, receipt: &str) -> Result<(), Trouble> {
-                match self { $(Self::$broker(connection) => connection.acknowledge(receipt).await,)+ _ => Err(lacks("queues")) }
+                match self { $(Self::$broker(connection) => connection.acknowledge(receipt).await,)+ $(Self::$name(_))|+ => Err(lacks("queues")) }
             }
         }
     };
@@ -257,57 +273,9 @@ fn lacks(what: &str) -> Trouble {
     Trouble::refused(501, format!("this protocol has no {what}"))
 }
 
-impl Connection {
-    /// Makes what the workload needs, such as its topic.
-    async fn prepare(&mut self) -> Result<(), Trouble> {
-        match self {
-            Self::Kafka(connection) => connection.prepare().await,
-            Self::Nats(connection) => connection.prepare().await,
-            Self::Zookeeper(connection) => connection.prepare().await,
-            _ => Ok(()),
-        }
-    }
-
-    /// Makes the operation of its [`Repertoire`] that has this `word`.
-    async fn operate(&mut self, word: &str, rng: &mut Stream) -> Result<(), Trouble> {
-        match self {
-            Self::Etcd(connection) => connection.operate(word, rng).await,
-            Self::Kafka(connection) => connection.operate(word, rng).await,
-            Self::Nats(connection) => connection.operate(word, rng).await,
-            Self::Zookeeper(connection) => connection.operate(word, rng).await,
-            _ => Err(lacks(word)),
-        }
-    }
-}
-
 impl Protocol {
-    fn repertoire(self) -> &'static Repertoire {
-        match self {
-            Self::Etcd => &etcd::REPERTOIRE,
-            Self::Kafka => &kafka::REPERTOIRE,
-            Self::Nats => &nats::REPERTOIRE,
-            Self::Zookeeper => &zookeeper::REPERTOIRE,
-            _ => &Repertoire::PLAIN,
-        }
-    }
-
-    /// The logs or revisions of each replica. The [agents](agent) read keys.
-    async fn read_replicas(self, settings: &Settings) -> Vec<Reading> {
-        match self {
-            Self::Amqp => {
-                let why = "AMQP has no request that reads one replica of a queue";
-                vec![Reading::failed("each replica", Trouble::refused(501, why))]
-            }
-            Self::Etcd => etcd::read_replicas(settings).await,
-            Self::Kafka => kafka::read_replicas(settings).await,
-            Self::Nats => nats::read_replicas(settings).await,
-            Self::RedisStreams => redis_streams::read_replicas(settings).await,
-            Self::Zookeeper => zookeeper::read_replicas(settings).await,
-            Self::Mysql | Self::Postgres if settings.levels.is_some() => {
-                transactions::read_replicas(settings).await
-            }
-            _ => Vec::new(),
-        }
+    fn workload(self) -> &'static Workload {
+        Workload::named(self.about().name).expect("a test finds a protocol without its row")
     }
 
     /// `None` for `none`.
@@ -328,5 +296,26 @@ mod tests {
             assert_eq!(Protocol::of(word), Some(*protocol));
         }
         assert_eq!(Protocol::of("none"), None);
+    }
+
+    #[test]
+    fn the_rows_of_workloads_and_of_protocols_agree() {
+        let rows = std::collections::BTreeSet::from_iter(Workload::all().map(|workload| workload.name));
+        assert_eq!(rows, Protocol::WORDS.iter().copied().collect());
+        for protocol in Protocol::ALL {
+            let (about, workload) = (protocol.about(), protocol.workload());
+            assert_eq!(
+                protocol.is_broker(),
+                workload.work == sim::description::Work::Messages,
+                "{protocol:?}"
+            );
+            // Transactions are read again only if the scenario has them.
+            let rereads = about.read_replicas.is_some() && !about.settings.contains(&settings::ISOLATION);
+            assert_eq!(rereads, workload.rereads, "{protocol:?}");
+            assert!(
+                workload.cure.is_none_or(|cure| about.repertoire.options.contains(&cure.option)),
+                "{protocol:?}"
+            );
+        }
     }
 }

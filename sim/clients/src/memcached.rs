@@ -4,8 +4,9 @@ use super::settings::{Endpoint, Settings};
 use super::wire::{Wire, strange};
 use super::{About, Speak, Trouble};
 
-pub(super) const ABOUT: About =
-    About { name: "memcached", port: 11_211, has_one_writer: false, is_one_store: false };
+pub(super) const ABOUT: About = About::of_any_service("memcached", 11_211);
+
+impl super::Operate for Connection {}
 
 #[derive(Debug)]
 pub(super) struct Connection(Wire);

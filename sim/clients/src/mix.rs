@@ -2,7 +2,8 @@
 
 use super::pool::Pool;
 use super::settings::{self, Settings};
-use super::{Protocol, Trouble};
+use super::{About, Protocol, Trouble};
+use sim::description::Workload;
 use sim::history::{Fact, Id};
 use sim::node::record;
 use sim::rng::Stream;
@@ -46,9 +47,10 @@ pub(super) struct Operation {
     pub(super) is_operators: bool,
 }
 
-/// Lists the operations of a product with their weights, and lets its connection make them.
+/// Lists the operations of a product with their weights, and lets its connection make them. `first` makes what they need.
 macro_rules! operations {
     (
+        $(first $prepare:ident)?
         users { $($word:literal $weight:literal => $method:ident,)* }
         operators { $($operator_word:literal $operator_weight:literal => $operator_method:ident,)* }
     ) => {
@@ -57,8 +59,13 @@ macro_rules! operations {
             $($crate::mix::Operation { word: $operator_word, weight: $operator_weight, is_operators: true },)*
         ];
 
-        impl Connection {
-            pub(crate) async fn operate(&mut self, word: &str, rng: &mut Stream) -> Result<(), Trouble> {
+        impl $crate::Operate for Connection {
+            async fn get_ready(&mut self) -> Result<(), Trouble> {
+                $(self.$prepare().await?;)?
+                Ok(())
+            }
+
+            async fn operate(&mut self, word: &str, rng: &mut Stream) -> Result<(), Trouble> {
                 match word {
                     $($word => self.$method(rng).await,)*
                     $($operator_word => self.$operator_method(rng).await,)*
@@ -116,8 +123,9 @@ pub(super) fn pick(settings: &Settings, rng: &mut Stream) -> Option<&'static Ope
     }
     let mut arrival = |weight: u64| rng.exponential_ns(1_000_000_000 / weight);
     let plain = arrival(PLAIN_WEIGHT);
-    let all =
-        Vec::from_iter(settings.protocol.repertoire().operations.iter().map(|it| (arrival(it.weight), it)));
+    let all = Vec::from_iter(
+        settings.protocol.about().repertoire.operations.iter().map(|it| (arrival(it.weight), it)),
+    );
     let enabled = all.into_iter().filter(|(at, it)| *at < plain && settings.makes(it.word));
     enabled.min_by_key(|(at, _)| *at).map(|(_, operation)| operation)
 }
@@ -204,42 +212,42 @@ pub(super) fn undo_later<F>(
 
 /// What a seed may draw for the clients of a system with these `settings`.
 pub fn choices(settings: &BTreeMap<String, String>) -> Vec<Choice> {
-    let setting = |name: &str| settings.get(name).map_or("", String::as_str);
-    let Some(protocol) = Protocol::of(setting(settings::PROTOCOL)) else { return Vec::new() };
-    let texts = |words: &[&str]| Vec::from_iter(words.iter().map(|word| (*word).to_owned()));
-    let one_of =
-        |setting: &str, values: &[&str]| Choice::OneOf { setting: setting.to_owned(), values: texts(values) };
-    let repertoire = protocol.repertoire();
+    let Some(protocol) = Protocol::of(Workload::of(settings).name) else { return Vec::new() };
+    let About { repertoire, choices, .. } = protocol.about();
     let operations = Vec::from_iter(repertoire.operations.iter().map(|operation| operation.word));
     let subsets = [(settings::OPERATIONS, &operations[..]), (settings::OPTIONS, repertoire.options)];
-    let mut choices = Vec::from_iter(
-        subsets
-            .into_iter()
-            .filter(|(_, words)| !words.is_empty())
-            .map(|(setting, words)| Choice::SomeOf { setting: setting.to_owned(), words: texts(words) }),
-    );
-    let sizes = one_of("workload.value-bytes", &["32", "300", "4000"]);
-    match protocol {
-        // These may stand for any application, whose limits are unknown.
-        Protocol::Http | Protocol::Web | Protocol::Memcached => {}
-        _ if protocol.is_broker() => {
-            choices.extend([sizes, one_of(settings::CONSUMER_LAG, &["2s", "0s", "8s"])])
-        }
-        _ if !matches!(setting(settings::ISOLATION), "" | "none") => {
-            choices.push(one_of("workload.keys", &["40", "8", "3"]))
-        }
-        _ => {
-            choices.extend([sizes, one_of("workload.keys", &["40", "8", "2"])]);
-            // The revisions of etcd show a lost write even after the next one.
-            if protocol != Protocol::Etcd && setting("workload.order") != "in-turn" {
-                choices.push(one_of(settings::WRITES_PER_KEY, &["1", "2", "20"]));
-            }
-        }
-    }
-    if protocol == Protocol::Nats {
-        choices.push(one_of(settings::STORAGE, &["replicated"]));
-        // A stream that removes its messages leaves little to read again.
-        choices.push(one_of(settings::RETENTION, &["limits", "limits", "limits", "interest", "workqueue"]));
-    }
-    choices
+    let subsets = subsets
+        .into_iter()
+        .filter(|(_, words)| !words.is_empty())
+        .map(|(setting, words)| Choice::SomeOf { setting: setting.to_owned(), words: texts(words) });
+    subsets.chain(choices(&|name| settings.get(name).cloned().unwrap_or_default())).collect()
+}
+
+fn texts(words: &[&str]) -> Vec<String> {
+    words.iter().map(|word| (*word).to_owned()).collect()
+}
+
+/// One of `values` for `setting`.
+pub(super) fn choice(setting: &str, values: &[&str]) -> Choice {
+    Choice::OneOf { setting: setting.to_owned(), values: texts(values) }
+}
+
+fn sizes() -> Choice {
+    choice("workload.value-bytes", &["32", "300", "4000"])
+}
+
+/// The choices for clients of a broker.
+pub(super) fn of_messages(_: &dyn Fn(&str) -> String) -> Vec<Choice> {
+    vec![sizes(), choice(settings::CONSUMER_LAG, &["2s", "0s", "8s"])]
+}
+
+/// The sizes of values, and the number of keys.
+pub(super) fn of_values() -> Vec<Choice> {
+    vec![sizes(), choice("workload.keys", &["40", "8", "2"])]
+}
+
+/// The choices for clients of a store in which a write hides that the last one was lost.
+pub(super) fn of_keys(setting: &dyn Fn(&str) -> String) -> Vec<Choice> {
+    let lifetime = choice(settings::WRITES_PER_KEY, &["1", "2", "20"]);
+    of_values().into_iter().chain((setting("workload.order") != "in-turn").then_some(lifetime)).collect()
 }

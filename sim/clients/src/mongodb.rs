@@ -1,5 +1,6 @@
 //! MongoDB's `OP_MSG`, without a login: <https://www.mongodb.com/docs/manual/reference/mongodb-wire-protocol/>.
 
+use super::leader::Leader;
 use super::leader::{Replica, Standing};
 use super::settings::{Endpoint, Settings};
 use super::wire::{Wire, strange};
@@ -7,8 +8,13 @@ use super::{About, Speak, Trouble};
 use decode::bson::{self, Element};
 use serde_json::{Map, Value, json};
 
-pub(super) const ABOUT: About =
-    About { name: "mongodb", port: 27_017, has_one_writer: true, is_one_store: true };
+pub(super) const ABOUT: About = About {
+    has_one_writer: true,
+    leader: Some(Leader::asked_anywhere::<Connection>()),
+    ..About::plain("mongodb", 27_017)
+};
+
+impl super::Operate for Connection {}
 
 const OP_MSG: u32 = 2013;
 /// A message's length, id, the id that it answers, its kind, its flags and the kind of its section.

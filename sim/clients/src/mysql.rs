@@ -1,6 +1,7 @@
 //! The text protocol of MySQL and MariaDB, with logins by `mysql_native_password` or `caching_sha2_password`:
 //! <https://mariadb.com/kb/en/clientserver-protocol/>.
 
+use super::leader::Leader;
 use super::leader::{Replica, Standing};
 use super::settings::{Endpoint, Login, Settings};
 use super::transactions::{Rejection, Sql};
@@ -8,7 +9,12 @@ use super::wire::{Wire, strange};
 use super::{About, Speak, Trouble, passwords, rsa};
 use std::io;
 
-pub(super) const ABOUT: About = About { name: "mysql", port: 3306, has_one_writer: true, is_one_store: true };
+pub(super) const ABOUT: About = About {
+    leader: Some(Leader::asked_at_targets::<Connection>()),
+    ..super::transactions::database("mysql", 3306)
+};
+
+impl super::Operate for Connection {}
 
 /// Version 4.1 of the protocol, with its authentication, a database in the login, and plugins.
 const CAPABILITIES: u32 = 0x0200 | 0x8000 | 0x0008 | 0x0001 | 0x0008_0000;

@@ -7,10 +7,13 @@ mod stream;
 
 pub(super) use stream::{read_copies, read_replicas, record_caveat};
 
+use super::leader::Leader;
 use super::leader::{Replica, Standing};
 use super::messages::{self, Place};
 use super::mix::Repertoire;
+use super::mix::choice;
 use super::settings::{Endpoint, Settings};
+use super::settings::{RETENTION, STORAGE};
 use super::wire::{Wire, strange};
 use super::{About, Broker, Delivery, QUEUE, Trouble, Why, value};
 use base64::Engine as _;
@@ -19,7 +22,20 @@ use serde_json::{Value, json};
 use sim::history::{Entry, Fact, Id};
 use std::cell::Cell;
 
-pub(super) const ABOUT: About = About { name: "nats", port: 4222, has_one_writer: false, is_one_store: true };
+pub(super) const ABOUT: About = About {
+    begin: Some(record_caveat),
+    settings: &[STORAGE, RETENTION],
+    repertoire: &REPERTOIRE,
+    choices: |setting| {
+        // A stream that removes its messages leaves little to read again.
+        let retention = choice(RETENTION, &["limits", "limits", "limits", "interest", "workqueue"]);
+        [super::mix::of_messages(setting), vec![choice(STORAGE, &["replicated"]), retention]].concat()
+    },
+    read_replicas: Some(|settings| Box::pin(read_replicas(settings))),
+    read_copies: Some(|settings, readings| Box::pin(read_copies(settings, readings))),
+    leader: Some(Leader::asked_anywhere::<Connection>()),
+    ..About::plain("nats", 4222)
+};
 pub(super) const REPERTOIRE: Repertoire = Repertoire {
     operations: operations::OPERATIONS,
     options: &[

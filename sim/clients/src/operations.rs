@@ -3,9 +3,7 @@
 use super::pool::Pool;
 use super::restraint::{Restraint, SHED};
 use super::settings::{self, Endpoint, Settings};
-use super::{
-    Protocol, Trouble, Why, generations, messages, mix, nats, staying, transactions, value, watched,
-};
+use super::{Trouble, Why, generations, messages, mix, staying, transactions, value, watched};
 use sim::history::{Digest, Fact, Id, Then};
 use sim::node::record;
 use sim::rng::Stream;
@@ -61,15 +59,16 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
         let settings = all.swap_remove(client.index as usize % all.len());
         let _poisoning = poison.filter(|_| client.index == 0).map(sim::task::spawn);
         let mut operations = client.operations;
-        if settings.is_mixed() || matches!(settings.protocol, Protocol::Kafka | Protocol::Zookeeper) {
+        if settings.is_mixed() || settings.protocol.about().needs_preparation {
             let end = operations.last().map_or(0, |last| last.at_ns);
             // The requests that were due meanwhile would all come at once. But a run without any would show nothing.
             if mix::prepare(&settings, Instant::from_nanos(end)).await {
                 operations.retain(|operation| operation.at_ns >= Instant::now().as_nanos());
             }
         }
-        if client.index == 0 && settings.protocol == Protocol::Nats && settings.rereads {
-            nats::record_caveat(&settings);
+        if let Some(begin) = settings.protocol.about().begin.filter(|_| client.index == 0 && settings.rereads)
+        {
+            begin(&settings);
         }
         if client.index == 0 && settings.protocol.is_broker() {
             messages::start_consumer(settings.clone());

@@ -1,7 +1,7 @@
 //! The clients' requests in the form that the judge makes poison of.
 
 use super::settings::Settings;
-use super::{Protocol, Speak, http, web};
+use super::{Speak, http, web};
 use decode::HttpRequest;
 use sim::stack::Deployment;
 use sim::time::timeout;
@@ -22,7 +22,7 @@ pub fn given(lines: &str) -> Vec<(String, String)> {
 /// The settings of the main store, if it speaks HTTP.
 fn settings(deployment: &Deployment) -> Option<Settings> {
     let main = Settings::all(deployment).into_iter().next();
-    main.filter(|settings| matches!(settings.protocol, Protocol::Http | Protocol::Web))
+    main.filter(|settings| settings.protocol.workload().is_http)
 }
 
 /// The clients' routes, in the form of [`given`]. None names a key or an ID that clients use.

@@ -1,5 +1,6 @@
 //! PostgreSQL's protocol, simple queries: <https://www.postgresql.org/docs/current/protocol-flow.html>.
 
+use super::leader::Leader;
 use super::leader::{Replica, Standing};
 use super::settings::{Endpoint, Login, Settings};
 use super::transactions::{Rejection, Sql};
@@ -7,8 +8,12 @@ use super::wire::{Wire, strange};
 use super::{About, Speak, Trouble, passwords};
 use std::io;
 
-pub(super) const ABOUT: About =
-    About { name: "postgres", port: 5432, has_one_writer: true, is_one_store: true };
+pub(super) const ABOUT: About = About {
+    leader: Some(Leader::asked_at_targets::<Connection>()),
+    ..super::transactions::database("postgres", 5432)
+};
+
+impl super::Operate for Connection {}
 
 #[derive(Debug)]
 pub(super) struct Connection {

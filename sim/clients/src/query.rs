@@ -6,8 +6,6 @@ use sim::stack::Deployment;
 use sim::time::timeout;
 use std::time::Duration;
 
-/// The value of `workload.client` for such users.
-pub const CLIENT: &str = "app";
 const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The language in which a store is asked.

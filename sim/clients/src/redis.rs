@@ -1,6 +1,7 @@
 //! Redis' protocol (RESP2): <https://redis.io/docs/latest/develop/reference/protocol-spec/>, and redirections of a cluster:
 //! <https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/#redirection-and-resharding>.
 
+use super::leader::Leader;
 use super::leader::{Replica, Standing};
 use super::settings::{Endpoint, Settings};
 use super::wire::{Wire, strange};
@@ -8,7 +9,13 @@ use super::{About, Speak, Trouble};
 use std::collections::BTreeMap;
 use std::io;
 
-pub(super) const ABOUT: About = About { name: "redis", port: 6379, has_one_writer: true, is_one_store: true };
+pub(super) const ABOUT: About = About {
+    has_one_writer: true,
+    leader: Some(Leader::asked_anywhere::<Connection>()),
+    ..About::plain("redis", 6379)
+};
+
+impl super::Operate for Connection {}
 
 #[derive(Debug)]
 pub(super) struct Connection {

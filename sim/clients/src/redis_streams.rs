@@ -6,7 +6,16 @@ use super::settings::{Endpoint, Settings};
 use super::{About, Broker, Delivery, QUEUE, REDELIVER_AFTER, Speak, Trouble, redis, value};
 use sim::history::{Entry, Fact, Id};
 
-pub(super) const ABOUT: About = About { name: "redis-streams", ..redis::ABOUT };
+pub(super) const ABOUT: About = About {
+    name: "redis-streams",
+    choices: super::mix::of_messages,
+    read_replicas: Some(|settings| Box::pin(read_replicas(settings))),
+    // Redis's own row asks for it.
+    leader: None,
+    ..redis::ABOUT
+};
+
+impl super::Operate for Connection {}
 
 const GROUP: &str = "workers";
 const CONSUMER: &str = "worker";

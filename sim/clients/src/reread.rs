@@ -1,7 +1,7 @@
 //! The final reads of logs and of stores with revisions: all that each replica has, once they agree or their time is over.
 
 use super::settings::Settings;
-use super::{Protocol, Trouble, Why, mix, nats};
+use super::{About, Trouble, Why, mix};
 use sim::history::Fact;
 use sim::node::record;
 use sim::time::{Instant, sleep, timeout};
@@ -46,6 +46,8 @@ pub(super) async fn in_time<T>(work: impl Future<Output = Result<T, Trouble>>) -
 
 /// Records what all replicas have. It doesn't return while one is silent or lags, and says so after `workload.converge`.
 pub(super) async fn all(settings: &Settings) {
+    let About { read_replicas, read_copies, .. } = settings.protocol.about();
+    let Some(read_replicas) = read_replicas else { return };
     let (begun, mut pause) = (Instant::now(), PAUSE);
     let (mut noted, mut is_recorded) = (None, false);
     let (mut readings, mut is_settled) = (Vec::<Reading>::new(), false);
@@ -54,12 +56,12 @@ pub(super) async fn all(settings: &Settings) {
         // Reading may depose leaders, which would keep a copy from finding its origin.
         let was_settled = is_settled;
         if !was_settled {
-            readings = settings.protocol.read_replicas(settings).await;
+            readings = read_replicas(settings).await;
         }
         let is_over = begun.elapsed() > settings.converge;
         is_settled = !readings.iter().any(Reading::is_late) && (is_over || agree(&readings));
-        if settings.protocol == Protocol::Nats {
-            readings.extend(nats::read_copies(settings, &readings).await);
+        if let Some(read_copies) = read_copies {
+            readings.extend(read_copies(settings, &readings).await);
         }
         let is_final = is_settled && !readings.iter().any(Reading::is_late);
         // The run may end before the last replica or copy answers.

@@ -6,7 +6,9 @@ use super::settings::{Endpoint, Login, Settings};
 use super::{About, Speak, Trouble, Why, http};
 use sha2::{Digest, Sha256};
 
-pub(super) const ABOUT: About = About { name: "s3", port: 9000, has_one_writer: false, is_one_store: true };
+pub(super) const ABOUT: About = About { settings: &[super::settings::BUCKET], ..About::plain("s3", 9000) };
+
+impl super::Operate for Connection {}
 
 /// The default region, which other servers than Amazon's accept too.
 const SCOPE: &str = "us-east-1/s3/aws4_request";

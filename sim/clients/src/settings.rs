@@ -2,14 +2,13 @@
 
 use super::Protocol;
 use super::restraint::{BACKOFF, IN_FLIGHT, RETRY_BUDGET, Restraint};
+use sim::description::Workload;
 use sim::history::Isolation;
 use sim::plan::NodePlan;
 use sim::stack::{Deployment, RUN, Setting, SettingKind};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-/// The setting that names the clients' protocol.
-pub const PROTOCOL: &str = "workload.client";
 pub(super) const STAY: &str = "workload.stay";
 pub(super) const BUCKET: &str = "workload.bucket";
 pub(super) const STORAGE: &str = "workload.storage";
@@ -29,8 +28,8 @@ const WRITE: &str = "PUT /kv/{key}";
 /// Settings of the built-in clients.
 pub const SETTINGS: &[Setting] = &[
     Setting::choice(
-        PROTOCOL,
-        "the protocol in which clients read and write keys, or send messages (`amqp`, `kafka`, `nats`, `redis-streams`); `web` writes as `http-create` or the service's OpenAPI description says, and otherwise visits pages; `app` uses all its operations, and judges their effects",
+        Workload::KEY,
+        "the protocol in which clients read and write keys, or send messages to a broker; `web` writes as `http-create` or the service's OpenAPI description says, and otherwise visits pages; `app` uses all its operations, and judges their effects",
         Protocol::WORDS,
     ),
     text(
@@ -60,18 +59,14 @@ pub const SETTINGS: &[Setting] = &[
         "0",
         0,
         1_000_000,
-        "the number of writes after which a key is left as it is, and a new one takes its place; 0: never, but 1 with `zookeeper`",
+        "the number of writes after which a key is left as it is, and a new one takes its place; 0: as is usual for the client, which is mostly never",
     ),
     text(
         OPERATIONS,
         "",
-        "with `etcd`, `kafka`, `nats` and `zookeeper`: further operations, separated by spaces, such as `watch compact`, or `all`",
+        "further operations of the product's client, separated by spaces, such as `watch compact`, or `all`",
     ),
-    text(
-        OPTIONS,
-        "",
-        "with `kafka` and `nats`: options of the topic or stream and its clients, separated by spaces",
-    ),
+    text(OPTIONS, "", "with a broker: options of the topic or stream and its clients, separated by spaces"),
     Setting {
         name: REREAD,
         why: "whether logs and revisions are read again from every replica in the end; on in new plans",
@@ -216,12 +211,12 @@ pub const SETTINGS: &[Setting] = &[
     text(BUCKET, "hogwash", "with `s3`: the bucket, which is made if it is missing"),
     Setting::choice(
         STORAGE,
-        "with `amqp` and `nats`: whether clients ask for messages on one node's `disk`, `replicated` on the disks of several, or in `memory`",
+        "with a broker that leaves it to them: whether clients ask for messages on one node's `disk`, `replicated` on the disks of several, or in `memory`",
         &["disk", "replicated", "memory"],
     ),
     Setting::choice(
         RETENTION,
-        "with `nats`: whether the stream keeps messages within its `limits`, or removes acknowledged ones",
+        "with a broker that leaves it to clients: whether the stream keeps messages within its `limits`, or removes acknowledged ones",
         &["limits", "interest", "workqueue"],
     ),
     Setting::choice(
@@ -486,7 +481,7 @@ pub(super) struct Login {
 impl Settings {
     /// The settings of all stores that clients use, the main one first; empty without a built-in client.
     pub(super) fn all(deployment: &Deployment) -> Vec<Self> {
-        let Some(protocol) = Protocol::of(deployment.setting(PROTOCOL)) else { return Vec::new() };
+        let Some(protocol) = Protocol::of(deployment.workload().name) else { return Vec::new() };
         let mut main = Self::as_of(deployment, protocol);
         let has_keys = !protocol.is_broker() && protocol != Protocol::Web && main.levels.is_none();
         main.is_spread = has_keys && main.targets.len() > 1;
@@ -585,7 +580,7 @@ impl Settings {
             targets: endpoints(deployment, &targets, port),
             replicas: endpoints(deployment, &replicas, port),
             keys: whole("workload.keys"),
-            writes_per_key: whole(WRITES_PER_KEY).max((protocol == Protocol::Zookeeper).into()),
+            writes_per_key: whole(WRITES_PER_KEY).max(protocol.about().writes_once.into()),
             operations: words(OPERATIONS),
             options: words(OPTIONS),
             rereads: deployment.flag(REREAD),

@@ -164,7 +164,7 @@ impl Staying {
         let mut is_reading = false;
         // A session can't be opened without a quorum, so it must exist before the first fault.
         let is_early = || windows.iter().all(|window| (Instant::now() + SOON).as_nanos() < window.start);
-        while self.settings.protocol == Protocol::Zookeeper && !is_reading && is_early() {
+        while self.settings.protocol.about().has_sessions && !is_reading && is_early() {
             sleep(SOON).await;
             is_reading = self.read(self.key()).await;
         }

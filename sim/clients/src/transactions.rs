@@ -1,8 +1,10 @@
 //! The workload of isolation levels: transactions that append to lists and read them, in SQL.
 
+use super::About;
 use super::operations::{Ask, Caller, LAST_CLIENT};
 use super::reread::Reading;
 use super::settings::{Endpoint, Levels, Settings};
+use super::settings::{ISOLATION, MUST_KEEP};
 use super::wire::strange;
 use super::{Connection, Trouble, lacks};
 use sim::history::{Digest, Fact, Id, ListStep};
@@ -234,8 +236,25 @@ pub(super) async fn read_all(caller: &Caller) -> bool {
     true
 }
 
+/// The row of a database of SQL.
+pub(super) const fn database(name: &'static str, port: u16) -> About {
+    About {
+        has_one_writer: true,
+        settings: &[ISOLATION, MUST_KEEP],
+        choices: |setting| match &*setting(ISOLATION) {
+            "" | "none" => super::mix::of_keys(setting),
+            _ => vec![super::mix::choice("workload.keys", &["40", "8", "3"])],
+        },
+        read_replicas: Some(|settings| match settings.levels {
+            Some(_) => Box::pin(read_replicas(settings)),
+            None => Box::pin(std::future::ready(Vec::new())),
+        }),
+        ..About::plain(name, port)
+    }
+}
+
 /// Compares the lists of all targets, once each has the elements that [`read_all`] has appended.
-pub(super) async fn read_replicas(settings: &Settings) -> Vec<Reading> {
+async fn read_replicas(settings: &Settings) -> Vec<Reading> {
     let (mut readings, mut first) = (Vec::new(), None);
     for endpoint in &settings.targets {
         let compared = async {

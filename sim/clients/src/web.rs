@@ -14,7 +14,9 @@ use sim::time::{sleep, timeout};
 use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
-pub(super) const ABOUT: About = About { name: "web", port: 80, has_one_writer: false, is_one_store: false };
+pub(super) const ABOUT: About = About::of_any_service("web", 80);
+
+impl super::Operate for Connection {}
 
 /// A key of [`Fact::Discover`] that is no setting: the pages that fail without faults, separated by spaces.
 pub const FAILING_PAGES: &str = "failing-pages";

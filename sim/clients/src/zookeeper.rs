@@ -4,6 +4,7 @@
 mod operations;
 mod session;
 
+use super::leader::Leader;
 use super::leader::{Replica, Standing};
 use super::mix::{self, Repertoire};
 use super::reread::Reading;
@@ -15,8 +16,15 @@ use sim::history::{Fact, Id, Version};
 use sim::node::record;
 use std::cell::Cell;
 
-pub(super) const ABOUT: About =
-    About { name: "zookeeper", port: 2181, has_one_writer: false, is_one_store: true };
+pub(super) const ABOUT: About = About {
+    has_sessions: true,
+    writes_once: true,
+    needs_preparation: true,
+    repertoire: &REPERTOIRE,
+    read_replicas: Some(|settings| Box::pin(read_replicas(settings))),
+    leader: Some(Leader::asked_at_targets::<Status>()),
+    ..About::plain("zookeeper", 2181)
+};
 pub(super) const REPERTOIRE: Repertoire =
     Repertoire { operations: operations::OPERATIONS, ..Repertoire::PLAIN };
 

@@ -34,7 +34,7 @@ pub use names::Named;
 pub use objects::*;
 pub use patch::{Patch, yaml};
 pub use plan::{ACTIONS, CONTROL_PLANE, HOST, OBJECTS, PACKED, Setup};
-pub use quorum::{Quorum, needs_majority};
+pub use quorum::Quorum;
 pub use stand_in::{STAND_IN, STAND_IN_PORT, StandIn};
 pub use state::{Cluster, Host, Pod, PodId};
 pub use way::{Needs, Reason, Stop};

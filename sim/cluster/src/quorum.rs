@@ -5,10 +5,6 @@ use crate::state::Cluster;
 use crate::way::Stop;
 use serde::{Deserialize, Serialize};
 
-/// The images of products whose replicas need a majority to elect a leader or to take a write.
-const BY_MAJORITY: &str = "clickhouse-keeper cockroach consul elasticsearch etcd galera k8szk minio mongo mongodb opensearch \
-    percona-xtradb-cluster redpanda rqlite tikv yugabyte zookeeper";
-
 /// Workloads that need several pods to serve.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
@@ -19,13 +15,6 @@ pub struct Quorum {
     pub pods: u32,
     /// Whether the cluster enforces it, since stand-ins know no quorum.
     pub is_enforced: bool,
-}
-
-/// Whether the product in `image` needs a majority of its replicas. A vendor's prefix doesn't matter, as in `cp-zookeeper`.
-pub fn needs_majority(image: &str) -> bool {
-    let name = image.rsplit('/').next().and_then(|file| file.split([':', '@']).next()).unwrap_or_default();
-    let mut prefixes = BY_MAJORITY.split(' ').filter_map(|product| name.strip_suffix(product));
-    prefixes.any(|prefix| prefix.is_empty() || prefix.ends_with('-'))
 }
 
 impl Objects {
@@ -52,17 +41,5 @@ impl Cluster {
             let members = quorum.roles.iter().filter_map(|role| self.objects.index_of(role));
             quorum.is_enforced && members.map(|member| self.ready(member)).sum::<u32>() < quorum.pods
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::needs_majority;
-
-    #[test]
-    fn a_product_has_its_quorum_and_its_tools_have_none() {
-        let products = ["zookeeper:3.9", "confluentinc/cp-zookeeper", "host:5000/coreos/etcd@sha256:0"];
-        assert!(products.into_iter().all(needs_majority));
-        assert!(!["mongo-express", "etcd/web", "netcd", "redis", ""].into_iter().any(needs_majority));
     }
 }

@@ -2,8 +2,6 @@
 
 use sim::stack::{Setting, SettingKind, Task};
 
-pub use clients::query::CLIENT;
-
 /// Runs a line of `sh` as a program on the current node. An error has its last words.
 pub(crate) type Shell = Box<dyn Fn(String) -> Task<Result<(), String>> + Send>;
 

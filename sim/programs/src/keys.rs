@@ -1,10 +1,10 @@
 //! The keys with which a scenario describes a role's program.
 
+use sim::description::{DUTY, Duty, FAILOVER, Failover, GIVES_UP_AFTER, KIND, Kind, MAY_FAIL, ONCE, PRODUCT};
 use sim::fs::FileSystem;
 use sim::stack::{ALLOW_PANICS, CLUSTER, FILE_SYSTEM, FILES, IMAGE, RESTART, RUN, Setting, SettingKind};
 
 pub(crate) const DIGEST: &str = "digest";
-pub(crate) const PRODUCT: &str = "product";
 pub(crate) const HOSTNAME: &str = "hostname";
 pub(crate) const ENTRYPOINT: &str = "entrypoint";
 
@@ -63,11 +63,16 @@ pub(crate) const PROGRAM: &[Setting] = &[
         kind: SettingKind::Number { least: 1, most: 16_384 },
     },
     Setting {
-        name: "once",
+        name: ONCE,
         why: "whether it stays down once it has ended well, as a client's program does",
         default: "false",
         kind: SettingKind::Flag,
     },
+    Setting::choice(
+        KIND,
+        "what it is there for: faults hit a `server`, and spare a `client`. A `job` prepares something and ends; a `test` has passed if it ends well. `auto` goes by `once` and `after`",
+        &Kind::WORDS,
+    ),
     Setting::choice(
         RESTART,
         "who starts a process again that ended by itself: `kubernetes` and `docker` wait ever longer, `systemd` gives up after 5 starts in 10 s, `on-failure` is `docker` unless the exit code is 0",
@@ -221,11 +226,30 @@ pub(crate) const PROGRAM: &[Setting] = &[
     ),
     text(
         CLUSTER,
-        "the name of the cluster that its nodes form, with those of other roles that have this name; clients wait until it has formed. Several nodes of a product such as `image = \"kafka\"` need none",
+        "the name of the cluster that its nodes form, with those of other roles that have this name; clients wait until it has formed. Several nodes of a known product that hogwash sets up need none",
+    ),
+    text(
+        MAY_FAIL,
+        "how many of its nodes, or of its cluster's, may be down while users are served; 0 for shards. By default half, or less than half of a `cluster`",
+    ),
+    Setting::choice(
+        FAILOVER,
+        "whether users have to wait for an `election` or a `manager` when one of its nodes fails; `auto`: only for a `cluster`, or a known product",
+        &Failover::WORDS,
+    ),
+    Setting::choice(
+        DUTY,
+        "what it does for the others: users need one that `serves`, and not a `cache`. A `manager` replaces a failed primary, and needs its `coordinator` for that",
+        &Duty::WORDS,
+    ),
+    duration(
+        GIVES_UP_AFTER,
+        "0s",
+        "after how long its program ends if it starts while faults keep the others away; `processes` accepts that exit. 0s: never",
     ),
     text(
         crate::known_products::limits::LIMITS,
-        "small limits of Kafka, ZooKeeper, etcd or RabbitMQ, such as `snapshot-count=20`, separated by spaces; without any, it has those of its cluster's first role. Sweeps draw them",
+        "small limits of a known product that forms clusters, such as `snapshot-count=20`, separated by spaces; without any, it has those of its cluster's first role. Sweeps draw them",
     ),
     text(
         HOSTNAME,

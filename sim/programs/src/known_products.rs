@@ -1,48 +1,29 @@
 //! What hogwash knows of common software, and how it starts the host's package as the official image would.
 //!
-//! To add a product, write `known_products/NAME.rs` and its entrypoint `known_products/NAME.sh`, and add a line to `products!`.
-//! One whose nodes form a cluster has a `Clustering` too.
+//! To add a product, write `known_products/NAME.rs` and its entrypoint `known_products/NAME.sh`, beside its row in
+//! [`sim::description::products`]. One whose nodes form a cluster has a `Clustering` too.
 
 mod clustering;
-mod etcd;
 mod instance;
 mod jars;
-mod kafka;
 pub(crate) mod limits;
-mod nats;
-mod zookeeper;
 
-pub use clustering::CLUSTERED;
 pub(crate) use clustering::{Clustering, Launch, Seat};
 pub(crate) use instance::encoded;
 pub use instance::{Config, Instance, Login};
 
+use sim::description::{self, products as rows};
 use sim::text::quoted;
 
 macro_rules! products {
     ($($file:ident,)+) => {
         $(mod $file;)+
 
-        /// All known products.
-        pub const PRODUCTS: &[Product] = &[$($file::PRODUCT),+];
+        const ALL: &[Product] = &[$($file::PRODUCT),+];
     };
 }
 
-products! {
-    postgres,
-    redis,
-    mariadb,
-    rabbitmq,
-    nginx,
-    mongo,
-    haproxy,
-    memcached,
-    pgbouncer,
-}
-
-/// Programs that keep data, and of which nothing else is known.
-const OTHER_STORES: &str =
-    "etcd nats-server cassandra cockroach consul influxd clickhouse minio zookeeper kafka sqlite3";
+sim::with_products!(products);
 
 const SIGINT: i32 = 2;
 const SIGQUIT: i32 = 3;
@@ -86,14 +67,8 @@ pub enum Protocol {
     Memcached,
     /// AMQP 0-9-1.
     Amqp,
-    /// Kafka's.
-    Kafka,
-    /// ZooKeeper's.
-    ZooKeeper,
-    /// etcd's.
-    Etcd,
-    /// NATS'.
-    Nats,
+    /// One that only this product speaks, by the name of its built-in client.
+    Own(&'static str),
 }
 
 impl Protocol {
@@ -107,10 +82,7 @@ impl Protocol {
             Self::MongoDb => "mongodb",
             Self::Memcached => "memcached",
             Self::Amqp => "amqp",
-            Self::Kafka => "kafka",
-            Self::ZooKeeper => "zookeeper",
-            Self::Etcd => "etcd",
-            Self::Nats => "nats",
+            Self::Own(scheme) => scheme,
         }
     }
 
@@ -169,16 +141,24 @@ pub(crate) struct Passwords {
 /// Software with an entrypoint of its own.
 #[derive(Debug)]
 pub struct Product {
-    /// Its names as images, without registry and tag.
-    pub names: &'static [&'static str],
+    /// Its names, and what it is to a system.
+    pub row: &'static description::Product,
+    /// Whether it counts only where a cluster is tested, so that the survey of an application doesn't depend on whether the host has it.
+    is_only_in_clusters: bool,
+    /// The seconds within which it usually serves.
+    pub start_seconds: u64,
+    /// Whether its replicas replace each other by themselves, unlike a primary and its followers.
+    pub fails_over: bool,
+    /// Whether the built-in clients can tell which of them leads.
+    pub shows_leader: bool,
+    /// Lines that a scenario of its cluster needs.
+    pub scenario_lines: &'static str,
     /// What it does, unless it is [configured as a cache](Instance::kind).
     pub kind: Kind,
     /// What it speaks.
     pub protocol: Protocol,
     /// The program that must be installed: here, where `*` is any version, or on the `PATH`.
     pub program: &'static str,
-    /// The names under which commands start its server.
-    pub servers: &'static [&'static str],
     /// Debian's package.
     pub package: &'static str,
     /// Where to get the package, if Debian lacks it.
@@ -243,17 +223,21 @@ pub struct Product {
 impl Product {
     /// A product of which only the required is known. The files of products fill in the rest.
     const fn new(
-        names: &'static [&'static str],
+        row: &'static description::Product,
         kind: Kind,
         protocol: Protocol,
         entrypoint: &'static str,
     ) -> Self {
         Self {
-            names,
+            row,
+            is_only_in_clusters: false,
+            start_seconds: 5,
+            fails_over: true,
+            shows_leader: true,
+            scenario_lines: "",
             kind,
             protocol,
             program: "",
-            servers: &[],
             package: "",
             package_source: None,
             port: 0,
@@ -280,32 +264,36 @@ impl Product {
             durable_option: None,
             advice: "",
             client_timeouts: None,
-            titles: names,
+            titles: row.images,
             version: &[],
             replication: &[],
             clustering: None,
         }
     }
 
-    /// The product of the image `reference`, such as `postgres:15-alpine` or `docker.io/bitnami/redis`.
-    pub fn find(reference: &str) -> Option<&'static Self> {
-        PRODUCTS.iter().find(|product| product.is_in(reference))
+    /// All that can run beside an application.
+    pub fn all() -> impl Iterator<Item = &'static Self> {
+        ALL.iter().filter(|product| !product.is_only_in_clusters)
     }
 
-    /// Whether `reference` names one of its images.
-    fn is_in(&self, reference: &str) -> bool {
-        let name = file_name(reference).split(['@', ':']).next().unwrap_or_default();
-        !sim::stack::is_image_path(reference) && self.names.contains(&name)
+    /// All that form clusters.
+    pub fn clustered() -> impl Iterator<Item = &'static Self> {
+        ALL.iter().filter(|product| product.forms_clusters())
+    }
+
+    /// The product of the image `reference`, such as `postgres:15-alpine` or `docker.io/bitnami/redis`.
+    pub fn find(reference: &str) -> Option<&'static Self> {
+        Self::all().find(|product| product.row.is_in(reference))
     }
 
     /// The product in the image of a role, where `key` returns the value of one of its keys.
     pub(crate) fn of_role<'a>(key: impl Fn(&str) -> &'a str) -> Option<&'static Self> {
-        Self::find(key(crate::keys::PRODUCT)).or_else(|| Self::find(key(sim::stack::IMAGE)))
+        Self::find(key(description::PRODUCT)).or_else(|| Self::find(key(sim::stack::IMAGE)))
     }
 
     /// The product whose server is `program`, a name or a path.
     pub fn of_program(program: &str) -> Option<&'static Self> {
-        PRODUCTS.iter().find(|product| product.servers.contains(&file_name(program)))
+        Self::all().find(|product| product.row.programs.contains(&file_name(program)))
     }
 
     /// Where it keeps its data, in its images and on the host's package.
@@ -315,13 +303,15 @@ impl Product {
 
     /// Its usual name.
     pub fn name(&self) -> &'static str {
-        self.names[0]
+        self.row.name()
     }
 
     /// Whether the command `words` of its image runs the server, and not one of the tools that come with it.
     pub fn runs_server(&self, words: &[String]) -> bool {
         words.first().is_none_or(|first| {
-            first.starts_with('-') || first.ends_with(".conf") || self.servers.contains(&file_name(first))
+            first.starts_with('-')
+                || first.ends_with(".conf")
+                || self.row.programs.contains(&file_name(first))
         })
     }
 
@@ -387,12 +377,6 @@ impl Product {
         let versions = std::fs::read_dir(folder).into_iter().flatten().flatten();
         versions.into_iter().any(|version| version.path().join(rest).is_file())
     }
-}
-
-/// The names of all programs that are known to keep data.
-pub fn store_programs() -> impl Iterator<Item = &'static str> {
-    let known = PRODUCTS.iter().filter(|product| product.kind.holds_data());
-    known.flat_map(|product| product.servers).copied().chain(OTHER_STORES.split_whitespace())
 }
 
 /// Whether the plan's user is root, who alone can run programs as other users.

@@ -19,7 +19,7 @@ static KEPT: Mutex<Vec<(Plan, Lesson)>> = Mutex::new(Vec::new());
 
 /// Whether the users of `deployment` are those of an application.
 pub(crate) fn has_users(deployment: &Deployment) -> bool {
-    deployment.setting(clients::PROTOCOL) == effects::CLIENT
+    deployment.workload().work == sim::description::Work::Recording
 }
 
 /// Runs a team's own commands on the clients' node.

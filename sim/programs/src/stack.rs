@@ -119,10 +119,6 @@ impl<S: Stack> Stack for Hosting<S> {
         PROGRAM
     }
 
-    fn store_programs(&self) -> Vec<&'static str> {
-        crate::known_products::store_programs().collect()
-    }
-
     fn choices(&self, settings: &BTreeMap<String, String>) -> Vec<sim::stack::Choice> {
         let limits = crate::known_products::limits::choices(settings);
         [self.own.choices(settings), clients::choices(settings), limits].concat()
@@ -146,6 +142,7 @@ impl<S: Stack> Stack for Hosting<S> {
 
     fn check_settings(&self, changed: &BTreeMap<String, String>) -> Result<(), String> {
         host::check(changed)?;
+        sim::description::check_keys(changed)?;
         self.own.check_settings(changed).and_then(|()| clients::check_settings(changed))
     }
 
@@ -303,6 +300,6 @@ impl<S: Stack> Stack for Hosting<S> {
 fn brings_clients(deployment: &Deployment) -> bool {
     let serving = deployment.nodes.iter().filter(|node| !node.is_client());
     let are_programs: Vec<bool> = serving.map(|node| deployment.program(&node.role, RUN).is_some()).collect();
-    let is_asked = deployment.setting(clients::PROTOCOL) != "none";
+    let is_asked = deployment.workload().has_users();
     is_asked || are_programs.contains(&true) && !are_programs.contains(&false)
 }

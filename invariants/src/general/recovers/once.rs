@@ -1,8 +1,8 @@
-//! Programs with `once`. One that ends well is a test that has passed, unless it prepares the start of others, as a migration
-//! does.
+//! Programs that end. A test or a client that ends well has passed, and a job has only prepared the others.
 
+use sim::description::{Kind, System};
 use sim::history::{Event, Fact, NodeIndex};
-use sim::plan::Plan;
+use sim::plan::{NodePlan, Plan};
 use std::collections::BTreeMap;
 
 /// The programs with `once` of a run.
@@ -17,16 +17,12 @@ struct Program {
 
 impl Once {
     pub(super) fn of(plan: &Plan) -> Self {
-        let setting = |role: &str, key: &str| plan.settings.get(&format!("{role}.{key}")).map(String::as_str);
-        let afters = plan.settings.iter().filter(|(name, _)| name.ends_with(".after"));
-        let awaited: Vec<&str> = afters.flat_map(|(_, roles)| roles.split_whitespace()).collect();
-        let nodes = (0..).zip(&plan.nodes).filter(|(_, node)| setting(&node.role, "once") == Some("true"));
-        let program = |role: &str| Program {
-            is_test: !awaited.contains(&role),
-            is_running: false,
-            ended_well_ns: None,
+        let system = System::of(plan);
+        let program = |(index, node): (u32, &NodePlan)| {
+            let is_test = system.role(&node.role).filter(|role| role.ends)?.kind.value != Kind::Job;
+            Some((NodeIndex(index), Program { is_test, is_running: false, ended_well_ns: None }))
         };
-        Self(nodes.map(|(index, node)| (NodeIndex(index), program(&node.role))).collect())
+        Self((0..).zip(&plan.nodes).filter_map(program).collect())
     }
 
     pub(super) fn observe(&mut self, event: &Event) {

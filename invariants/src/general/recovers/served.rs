@@ -10,6 +10,7 @@ use crate::tolerances::{
     FAILOVER_OUTAGE_NS, IN_FLIGHT_NS, RETURN_OUTAGE_NS, SERVED_WITHIN_NS, UNANSWERED_NS,
 };
 use crate::verdict::Violations;
+use sim::description::System;
 use sim::duration_text::readable;
 use sim::fault::Inject;
 use sim::history::{Event, Fact};
@@ -134,7 +135,7 @@ impl Served {
     pub(super) fn new(plan: &Plan) -> Self {
         Self {
             programs: plan.stack == PROGRAMS,
-            has_failover: crate::outages::has_failover(plan),
+            has_failover: System::of(plan).has_failover(),
             are_stalls: plan.faults.iter().map(|fault| matches!(fault.inject, Inject::Stall(_))).collect(),
             requests: Requests::with_last_client(plan),
             seen: Seen::default(),

@@ -4,6 +4,7 @@ use super::key::{Change, Index, Key, Snapshot};
 use super::misses::Proof;
 use super::{Read, Store};
 use crate::tolerances::LAG_NS;
+use sim::description::System;
 use sim::history::{Digest, Event, Id};
 use sim::plan::Plan;
 use std::collections::BTreeSet;
@@ -21,11 +22,8 @@ pub(super) struct Lag {
 
 impl Lag {
     pub(super) fn of(plan: &Plan) -> Self {
-        let is_set = |role: &str, key: &str| plan.settings.get(&format!("{role}.{key}"));
-        let serves = |role: &str| {
-            is_set(role, "run").is_some() && is_set(role, "once").is_none_or(|once| once != "true")
-        };
-        let servers = plan.nodes.iter().filter(|node| serves(&node.role)).count();
+        let servers: usize =
+            System::of(plan).roles.iter().filter(|role| role.is_server()).map(|role| role.nodes.len()).sum();
         Self { is_alone: servers == 1, faults: BTreeSet::new(), calm_since_ns: 0, begun_ns: 0 }
     }
 

@@ -1,7 +1,7 @@
 //! Fits a team's inputs to its system: checks their names, finds the quorums, and lists what no figure has.
 
 use anyhow::{Result, bail, ensure};
-use programs::cluster::{Fleet, Kind, Objects, Quorum, Setup, Workload, needs_majority};
+use programs::cluster::{Fleet, Kind, Objects, Quorum, Setup, Workload};
 use review::file::{Inputs, Needed, Review, Unsimulated};
 use scenarios::case::Case;
 use scenarios::diagnostics::{nearest, one_of};
@@ -72,7 +72,11 @@ pub(super) fn quorums(subject: &Subject, inputs: &Inputs) -> Vec<Quorum> {
         objects.workload_of(role).is_some_and(|one| {
             (one.kind == Kind::StatefulSet || one.kind == Kind::Deployment && one.replicas == 1)
                 && !joins_voters(one, &objects, subject.plan())
-        }) && subject.plan().settings.get(&format!("{role}.image")).is_some_and(|image| needs_majority(image))
+        }) && subject
+            .plan()
+            .settings
+            .get(&format!("{role}.image"))
+            .is_some_and(|image| sim::description::Product::image_needs_majority(image))
     };
     let quorum = |Stop { roles, .. }: &Stop| {
         let stated = roles.iter().find_map(|role| inputs.quorums.get(role).copied());

@@ -2,7 +2,6 @@
 
 use programs::cluster::{
     Fleet, Form, HOST, Kind, OBJECTS, Objects, Patch, Places, Probe, Setup, Spread, Topology, Workload,
-    needs_majority,
 };
 use programs::known_products::Product;
 use sim::plan::{NodePlan, Plan};
@@ -139,11 +138,13 @@ pub(super) fn with_standbys(subject: &Subject) -> Option<(String, Subject)> {
                 kind: Kind::StatefulSet,
                 form: Form::Usual,
                 is_parallel: true,
-                replicas: store.replicas.max(if image.is_some_and(|image| needs_majority(image)) {
-                    3
-                } else {
-                    2
-                }),
+                replicas: store.replicas.max(
+                    if image.is_some_and(|image| sim::description::Product::image_needs_majority(image)) {
+                        3
+                    } else {
+                        2
+                    },
+                ),
                 spreads: vec![apart(Topology::Zone), apart(Topology::Host)],
                 shared_claims: Vec::new(),
                 hosts: Places::default(),

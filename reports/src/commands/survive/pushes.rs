@@ -7,6 +7,7 @@ use crate::survive::forms;
 use anyhow::Result;
 use import::change::{Description, compare};
 use judge::change::Change;
+use sim::description::Workload;
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
@@ -57,7 +58,6 @@ impl Rehearsed {
             return Ok(());
         }
         let plan = &described.plan;
-        let client = plan.settings.get(programs::clients::PROTOCOL).map_or("", String::as_str);
         let old = || Description::new(plan.clone(), described.declared.clone());
         let (new, only) = match &own {
             Subject::Next => (old().next(), Vec::new()),
@@ -66,7 +66,7 @@ impl Rehearsed {
         let mut comparison = compare(old(), &new, std::slice::from_ref(&program.common.store));
         let mut rehearsal = Rehearsal::default();
         match &mut comparison {
-            Ok(_) if !["web", "http", "app"].contains(&client) => {
+            Ok(_) if !Workload::of(&plan.settings).is_http => {
                 rehearsal.unusable = Some("that needs clients which send HTTP".to_owned());
             }
             Ok(comparison) => {

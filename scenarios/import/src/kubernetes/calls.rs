@@ -3,8 +3,8 @@
 use super::configs::MADE_UP;
 use super::workload::Declared;
 use crate::model::{Container, Volume};
-use programs::cluster::{Check, Kind, Named, Objects, Workload, needs_majority};
-use programs::known_products::{self, Config, Instance, PRODUCTS, Product};
+use programs::cluster::{Check, Kind, Named, Objects, Workload};
+use programs::known_products::{self, Config, Instance, Product};
 use std::path::Path;
 
 /// Parts of the keys whose values are hosts, even without a port or a scheme.
@@ -167,7 +167,7 @@ fn product_kind(containers: &[Container], role: &str) -> Option<known_products::
 }
 
 fn is_of_store(port: u16) -> bool {
-    PRODUCTS.iter().any(|product| product.kind.holds_data() && product.port == port)
+    Product::all().any(|product| product.kind.holds_data() && product.port == port)
 }
 
 /// Whether it has no volume, and calls another workload at a store's port, as a pool of connections does.
@@ -237,7 +237,9 @@ fn has_place_for_data(declared: &Declared<'_>, containers: &[Container], workloa
     let volumes = declared.pod.at("volumes").items().unwrap_or_default();
     workload.has_lasting_volume()
         || workload.is_known_store
-        || containers.iter().any(|one| one.name == workload.role && needs_majority(&one.image))
+        || containers.iter().any(|one| {
+            one.name == workload.role && sim::description::Product::image_needs_majority(&one.image)
+        })
         || volumes.iter().any(|volume| volume.at("emptyDir").given().is_some())
 }
 

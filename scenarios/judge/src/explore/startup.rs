@@ -296,7 +296,7 @@ impl Lab {
                 .values()
                 .filter(|step| step.from == role && is_stored(step) && !step.writes().all(is_habit));
             // A remembered migration shows no writes.
-            let is_migration = self.application.deployment.program(role, "once") == Some("true");
+            let is_migration = self.application.deployment.runs_once(role);
             let keeps_files = self.application.store_roles.contains(role);
             // A database server keeps its commits through a power cut, which then adds little to a kill.
             let has_files = keeps_files || own.clone().any(|step| step.kind == Kind::Disk);
@@ -394,7 +394,7 @@ impl Lab {
             Ok(hits)
         };
         let mut report = interruption.report(&self.terms.accepted, result.await)?;
-        if let Some(past) = past.filter(|_| report.trail.is_none()) {
+        if report.trail.is_none() {
             past.complete(&mut report, interruption.cuts_power);
         }
         if is_logged_out && report.trail.is_none() {

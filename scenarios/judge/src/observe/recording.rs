@@ -247,7 +247,7 @@ impl<'a> Recorder<'a> {
         let mut follower = Follower::new(&seen);
         for (index, (request, response)) in stored.iter().enumerate() {
             trace.learn_link(request, &self.application.wire.borrow().mails);
-            let (mut sent, mut status) = (follower.apply(index, trace.apply(request)), None);
+            let (sent, mut status) = (follower.apply(index, trace.apply(request)), None);
             if !self.has_room() {
                 break;
             }

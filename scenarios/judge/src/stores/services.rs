@@ -50,10 +50,8 @@ impl Product {
 /// The servers that speak HTTP, known by their image or their command.
 fn of_http(deployment: &Deployment) -> Vec<(Product, Server)> {
     let mut roles = BTreeSet::new();
-    let nodes = deployment
-        .nodes
-        .iter()
-        .filter(|node| roles.insert(&node.role) && deployment.program(&node.role, "once") != Some("true"));
+    let nodes =
+        deployment.nodes.iter().filter(|node| roles.insert(&node.role) && !deployment.runs_once(&node.role));
     let server = |node: &sim::plan::NodePlan| {
         let words = |key| {
             shell_words::split(deployment.program(&node.role, key).unwrap_or_default()).unwrap_or_default()

@@ -1,6 +1,6 @@
 //! Variations of a plan: another seed, and other times, lengths and targets of its faults.
 
-use crate::planner::{self, inject_of, names_of, take_apart};
+use crate::planner::{inject_of, names_of, take_apart};
 use crate::retime::{retime, span};
 use sim::fault::{Fault, Inject, Member, Trigger};
 use sim::plan::Plan;
@@ -57,7 +57,6 @@ pub(super) fn variation(plan: &Plan, number: u64) -> Plan {
     let mut new = crate::boot::reseeded(plan.clone(), dice.rng.below(0..1 << 32));
     // The requests that shrinking has left are those of one seed.
     new.workload.only = None;
-    planner::revise(&mut new.settings, &plan.nodes);
     let Some((first_ns, last_ns)) = span(&plan.faults) else {
         // Without faults to move, a client of the scenario's would give the same run after the same boot.
         return if plan.boot().is_some() { Plan { seed: dice.rng.below(0..1 << 32), ..new } } else { new };

@@ -13,7 +13,7 @@ use sim::coverage::{MOMENTS_MAX, Moment};
 use sim::fault::{After, Call, Cause, Fault, Inject, On, Sequence, WHERE_IT_HAPPENED};
 use sim::history::{Event, Fact, NodeIndex, Observer};
 use sim::plan::Plan;
-use sim::stack::{IMAGE, Stack};
+use sim::stack::Stack;
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -97,10 +97,7 @@ pub(super) fn is_undecided(summary: &RunSummary) -> bool {
 /// Whether a role's disk is prepared before its program starts. Striking that would test the preparation, and repeat it in
 /// each run.
 pub(super) fn is_prepared(plan: &Plan) -> bool {
-    let has = |role: &str, key: &str| {
-        plan.settings.get(&format!("{role}.{key}")).is_some_and(|text| !text.is_empty())
-    };
-    plan.nodes.iter().any(|node| has(&node.role, "setup") || has(&node.role, IMAGE))
+    sim::description::System::of(plan).roles.iter().any(|role| role.is_prepared)
 }
 
 /// When a run that counts is stopped.

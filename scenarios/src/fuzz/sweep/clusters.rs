@@ -6,8 +6,9 @@ use super::strike::{DOWN_NS, Family, LONG_NS, RETRANSMISSION_NS, SECOND, Strike}
 use super::system::{System, on, without};
 use super::timed::{ABSENCE_NS, ELECTION_NS};
 use crate::error::ScenarioError;
-use crate::partitions::{self, Cluster, Group, Shape};
+use crate::partitions::{self, Cluster, Shape};
 use invariants::tolerances::{RETURN_OUTAGE_NS, SERVED_WITHIN_NS};
+use sim::description::Group;
 use sim::fault::{Cut, Delay, Fault, Inject};
 use sim::plan::{Plan, Step};
 use std::collections::BTreeMap;
@@ -34,7 +35,7 @@ pub(super) fn start_ns(system: &System) -> u64 {
 
 /// The groups of replicas that talk to each other, as a run until the first strike shows.
 pub(super) fn find(system: &System, counter: &Counter<'_>) -> Result<Vec<Cluster>, ScenarioError> {
-    let mut groups = partitions::groups(&system.plan);
+    let mut groups = system.description.groups();
     groups.retain(|group| without(&group.nodes, &system.nodes()).is_empty());
     if groups.is_empty() {
         return Ok(Vec::new());

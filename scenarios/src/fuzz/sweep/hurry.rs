@@ -106,7 +106,8 @@ mod tests {
             "workload": Workload::default(), "network": NetworkPlan::default(), "disk": DiskPlan::default(),
         });
         let plan = serde_json::from_value(plan).expect("it is a plan");
-        let system = System { plan, roles: Vec::new(), is_cluster: true, has_threads: false };
+        let description = sim::description::System::of(&plan);
+        let system = System { plan, description, roles: Vec::new(), is_cluster: true, has_threads: false };
         let nodes = on(&["db-1".to_owned()]);
         let series = |family, rank, first| {
             let strike = Strike::new(family, rank, "db").at(5 * SECOND, 20 * SECOND, first);

@@ -6,7 +6,7 @@ use super::strike::SECOND;
 use super::system::System;
 use crate::boot;
 use crate::error::ScenarioError;
-use crate::partitions::{self, Cluster};
+use crate::partitions::Cluster;
 use sim::plan::Plan;
 
 /// How long it goes on after the boot, unless that serves nobody.
@@ -26,7 +26,7 @@ pub(super) struct Probe {
 impl Probe {
     /// Makes it for `plan`. `None` if that has no replicas of programs, or time is up.
     pub(super) fn run(plan: &Plan, counter: &Counter<'_>) -> Result<Option<Self>, ScenarioError> {
-        let groups = partitions::groups(plan);
+        let groups = sim::description::System::of(plan).groups();
         if !plan.is_programs() || groups.is_empty() {
             return Ok(None);
         }

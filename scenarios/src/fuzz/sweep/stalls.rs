@@ -26,9 +26,8 @@ fn is_open(system: &System) -> bool {
 
 pub(super) fn all(system: &System) -> Vec<Strike> {
     // A test's work may be over before any warm start.
-    let is_test =
-        |role: &str| system.plan.settings.get(&format!("{role}.once")).is_some_and(|once| once == "true");
-    let start_ns = if system.roles.iter().any(|role| is_test(&role.name)) { 0 } else { system.at(0) };
+    let start_ns =
+        if system.roles.iter().any(|role| system.description.ends(&role.name)) { 0 } else { system.at(0) };
     let strike = |number: u32| {
         let (length_ns, stall) =
             (system.plan.duration_ns.saturating_sub(start_ns), Inject::Stall(Stall::on(nodes(system))));

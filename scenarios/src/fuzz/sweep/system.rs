@@ -3,13 +3,14 @@
 use super::census::Census;
 use super::files;
 use super::strike::{MILLISECOND, SECOND};
+use sim::description::{self, Kind};
 use sim::fault::On;
 use sim::fs::FileSystem;
 use sim::history::NodeIndex;
 use sim::plan::{NodePlan, Plan};
-use sim::stack::{FILE_SYSTEM, IMAGE, RUN, program_roles};
+use sim::stack::{FILE_SYSTEM, program_roles};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// The least and the most time that a node is given to serve again, before its next strike.
 const RECOVERY_NS: (u64, u64) = (SECOND, 4 * SECOND);
@@ -19,6 +20,7 @@ const NODES_MAX: usize = 5;
 pub(super) struct System {
     /// The plan without strikes, with its warm start.
     pub(super) plan: Plan,
+    pub(super) description: description::System,
     /// The roles under test.
     pub(super) roles: Vec<Role>,
     /// Whether it has programs that form a cluster, whose runs are costly and whose recovery may be slow.
@@ -40,23 +42,27 @@ impl System {
     /// Clients are the test, and aren't struck. A program that makes its own requests is struck if it keeps files, as an
     /// embedded store does, or if there is nothing else.
     pub(super) fn of(plan: Plan, start: &Census, steady: &Census) -> Self {
-        let is_set = |role: &Role, key: &str| {
-            plan.settings.get(&format!("{}.{key}", role.name)).is_some_and(|value| value == "true")
-        };
+        let description = description::System::of(&plan);
+        let is_server =
+            |role: &Role| description.role(&role.name).is_some_and(|role| role.kind.value == Kind::Server);
         let asks = |role: &Role| {
             steady.askers.iter().any(|node| node_of(&plan, *node).is_some_and(|node| node.role == role.name))
         };
-        let names: BTreeSet<&str> =
-            plan.nodes.iter().filter(|node| !node.is_client()).map(|node| node.role.as_str()).collect();
-        let roles = names.into_iter().map(|name| Role::of(name, &plan, [start, steady]));
-        let (servers, others): (Vec<Role>, Vec<Role>) = roles
-            .filter(|role| !is_set(role, "outside"))
-            .partition(|role| !is_set(role, "once") && (!asks(role) || !role.files.is_empty()));
+        let inside = description.roles.iter().filter(|role| !role.is_outside);
+        let (servers, others): (Vec<Role>, Vec<Role>) = inside
+            .map(|role| Role::of(&role.name, &plan, [start, steady]))
+            .partition(|role| is_server(role) && (!asks(role) || !role.files.is_empty()));
         let (embedded, others): (Vec<Role>, Vec<Role>) =
             others.into_iter().partition(|role| asks(role) && !role.files.is_empty());
         let roles =
             [servers, embedded, others].into_iter().find(|roles| !roles.is_empty()).unwrap_or_default();
-        Self { plan, roles, is_cluster: false, has_threads: start.has_threads || steady.has_threads }
+        Self {
+            plan,
+            description,
+            roles,
+            is_cluster: false,
+            has_threads: start.has_threads || steady.has_threads,
+        }
     }
 
     /// The role of `node`, if it is under test.
@@ -67,9 +73,12 @@ impl System {
 
     /// Number of nodes with the data of `role`: its own, and those of the roles that it follows or that follow it.
     pub(super) fn copies(&self, role: &Role) -> usize {
-        let has_copy = |other: &&Role| {
-            other.name == role.name || follows(&self.plan, role, other) || follows(&self.plan, other, role)
+        let follows = |role: &Role, other: &Role| {
+            self.description.role(&role.name).is_some_and(|role| role.follows.contains(&other.name))
+                && role.files.iter().any(|kind| other.files.contains(kind))
         };
+        let has_copy =
+            |other: &&Role| other.name == role.name || follows(role, other) || follows(other, role);
         self.roles.iter().filter(has_copy).map(|other| other.nodes.len()).sum()
     }
 
@@ -109,22 +118,6 @@ pub(super) fn on(nodes: &[String]) -> On {
 
 pub(super) fn without(all: &[String], some: &[String]) -> Vec<String> {
     all.iter().filter(|node| !some.contains(node)).cloned().collect()
-}
-
-/// Whether `role` looks like a replica of `other`: the same program and file names, and its settings name `other`.
-fn follows(plan: &Plan, role: &Role, other: &Role) -> bool {
-    let setting = |role: &Role, key: &str| {
-        plan.settings.get(&format!("{}.{key}", role.name)).map_or("", String::as_str)
-    };
-    let program = |role| {
-        let words = setting(role, RUN).split_whitespace().take_while(|word| !word.starts_with('-'));
-        (setting(role, IMAGE), Vec::from_iter(words.take(2)))
-    };
-    let is_sign = |sign: char| !sign.is_alphanumeric() && !"-_".contains(sign);
-    let mut words = [RUN, "env"].into_iter().flat_map(|key| setting(role, key).split(is_sign));
-    program(role) == program(other)
-        && role.files.iter().any(|kind| other.files.contains(kind))
-        && words.any(|word| word == other.name || other.nodes.iter().any(|node| node == word))
 }
 
 fn node_of(plan: &Plan, node: NodeIndex) -> Option<&NodePlan> {

@@ -27,7 +27,7 @@ const ROLLOUT_MAX: u64 = 400;
 pub(crate) fn all(plan: &Plan, links: &BTreeSet<Link>, ready_ns: u64) -> Vec<Question> {
     let Some(setup) = Setup::of(plan) else { return Vec::new() };
     let mut concerns = vec![Concern::new(Kind::ClusterRestart, "", "")];
-    if matches!(crate::setting(plan, "workload.client"), "http" | "web" | programs::effects::CLIENT) {
+    if sim::description::Workload::of(&plan.settings).is_http {
         concerns.push(Concern::new(Kind::Poison, "", ""));
     }
     for workload in setup.objects.workloads.iter().filter(|workload| !workload.kind.ends()) {

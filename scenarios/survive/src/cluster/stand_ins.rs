@@ -73,7 +73,8 @@ pub(crate) fn replace(plan: &mut Plan, roles: &BTreeSet<String>) {
     }
     stores::stop_probes(plan, roles);
     let is_target = |role: &&String| {
-        setting(plan, "workload.client").is_empty() || setting(plan, "workload.target") == *role
+        sim::description::Workload::chosen(&plan.settings).is_none()
+            || setting(plan, "workload.target") == *role
     };
     if let Some(target) = roles.iter().filter(|role| objects.index_of(role).is_some()).find(is_target) {
         send_users(plan, target, objects.port_of(target).unwrap_or(STAND_IN_PORT));

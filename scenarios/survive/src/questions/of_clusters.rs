@@ -4,7 +4,8 @@ use super::Layout;
 use crate::question::{Kind, Question, Spare};
 use crate::roles::Link;
 use crate::stores;
-use scenarios::partitions::{self, Cluster, Group, Shape};
+use scenarios::partitions::{Cluster, Shape};
+use sim::description::Group;
 
 pub(super) fn all(layout: &Layout<'_>) -> Vec<Question> {
     let talks = |group: &Group| {
@@ -13,7 +14,7 @@ pub(super) fn all(layout: &Layout<'_>) -> Vec<Question> {
     };
     let is_led = |group: &Group| group.roles.iter().any(|role| layout.led.contains(role));
     let cluster = |group: Group| Cluster { has_leader: is_led(&group), group };
-    let clusters = partitions::groups(layout.plan).into_iter().filter(talks).map(cluster);
+    let clusters = sim::description::System::of(layout.plan).groups().into_iter().filter(talks).map(cluster);
     clusters.flat_map(|cluster| of(layout, &cluster)).collect()
 }
 

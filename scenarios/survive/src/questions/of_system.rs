@@ -5,6 +5,7 @@ use super::{GRACE, Layout, cut, stop};
 use crate::question::{Harm, Kind, Question, Setting};
 use crate::roles::Role;
 use crate::{SECOND_NS, certificates, setting};
+use sim::description::{Work, Workload};
 use sim::fault::{ClockStep, Inject, On, SlowCpu};
 use std::collections::BTreeMap;
 
@@ -30,7 +31,8 @@ pub(super) fn all(layout: &Layout<'_>) -> Vec<Question> {
     }
     // Experiments send the poison of a recording, but not the team's own.
     let is_given = crate::stores::has_app_users(plan) && !setting(plan, "workload.poison").is_empty();
-    if is_given || matches!(setting(plan, "workload.client"), "http" | "web") {
+    let workload = Workload::of(&plan.settings);
+    if is_given || workload.is_http && workload.work != Work::Recording {
         let question = ask(Kind::Poison, "poisonous requests reach all instances").lasting(5);
         all.push(question.set("workload.poison-at".to_owned(), Setting::Start));
     }

@@ -5,6 +5,7 @@ use crate::seen::Watching;
 use crate::setting;
 use crate::system::{OTHER_PORTS, System};
 use anyhow::Result;
+use sim::description::{Work, Workload};
 use sim::history::FailureKind;
 use sim::plan::Plan;
 
@@ -51,7 +52,7 @@ pub(super) fn lacks_http(plan: &Plan, watching: &Watching) -> bool {
     let seen = watching.all();
     let is_taken =
         |kind: &FailureKind| matches!(kind, FailureKind::Closed | FailureKind::Reset | FailureKind::Other);
-    setting(plan, "workload.client") == "web"
+    Workload::of(&plan.settings).work == Work::Pages
         && requests(watching).is_none()
         && seen.endings.iter().all(|ending| ending.is_success)
         && seen.failed.keys().any(is_taken)

@@ -12,12 +12,12 @@ use programs::effects;
 use scenarios::runner::RunReport;
 use scenarios::sandbox::Cut;
 use scenarios::store::StoredRun;
+use sim::description::{Work, Workload};
 use sim::history::Fact;
 use sim::plan::Plan;
 use std::sync::mpsc;
 use std::sync::{Arc, PoisonError};
 
-const CLIENT: &str = "workload.client";
 /// The most requests per second. Experiments do the fine work, so the load only has to show outages and keep workers busy.
 const RATE_MAX: f64 = 6.0;
 
@@ -32,7 +32,8 @@ impl System<'_> {
     pub fn may_record(&self) -> bool {
         let is_by_hand =
             ["workload.http-create", "workload.pages"].iter().any(|key| !setting(&self.plan, key).is_empty());
-        stores::has_app_users(&self.plan) || setting(&self.plan, CLIENT) == "web" && !is_by_hand
+        stores::has_app_users(&self.plan)
+            || Workload::of(&self.plan.settings).work == Work::Pages && !is_by_hand
     }
 
     /// What the recording shows, which becomes part of the plan. `None` without one, or if the system doesn't serve, for which a
@@ -204,7 +205,10 @@ impl System<'_> {
         )
         .join(", ");
         (!stores::has_app_users(&self.plan) && !others.is_empty()).then(|| {
-            format!("the steady load visits pages, and lacks {others}: `--set {CLIENT}=app` sends the recorded reads")
+            format!(
+                "the steady load visits pages, and lacks {others}: `--set {}=app` sends the recorded reads",
+                Workload::KEY
+            )
         })
     }
 
@@ -221,7 +225,7 @@ impl System<'_> {
         }
         // These users write no keys of their own.
         plan.settings.remove("workload.keys");
-        plan.settings.insert(CLIENT.to_owned(), effects::CLIENT.to_owned());
+        Workload::APP.choose(&mut plan.settings);
         (plan.workload.clients, plan.workload.rate_per_s) = (1, plan.workload.rate_per_s.min(RATE_MAX));
         let within_ns = sim::duration_text::parse(setting(plan, effects::WITHIN.name))
             .or_else(|_| sim::duration_text::parse(effects::WITHIN.default));

@@ -11,6 +11,7 @@ use std::cell::Cell;
 use std::time::Duration;
 
 operations! {
+    first prepare
     users {
         "acks-0" 15 => produce_unanswered,
         "acks-1" 25 => produce_to_leader,

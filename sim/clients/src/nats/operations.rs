@@ -14,6 +14,7 @@ use std::cell::Cell;
 use std::time::Duration;
 
 operations! {
+    first prepare
     users {
         "compare" 25 => compare,
         "batch" 8 => batch,

@@ -10,6 +10,7 @@ use sim::rng::Stream;
 use std::time::Duration;
 
 operations! {
+    first prepare
     users {
         "delete" 30 => create_or_delete,
         "multi" 30 => multi,

@@ -149,7 +149,10 @@ impl Stack for Service {
     fn check_settings(&self, changed: &BTreeMap<String, String>) -> Result<(), String> {
         let is_set =
             |name: &str| changed.get(name).is_some_and(|value| !["", "none"].contains(&value.trim()));
-        if is_set("workload.poison-at") && !is_set("workload.client") && self.poison.is_none() {
+        if is_set("workload.poison-at")
+            && !sim::description::Workload::possible(changed).iter().any(|it| it.has_users())
+            && self.poison.is_none()
+        {
             return Err(
                 "`workload.poison-at` needs a request to send: give the service one with `Service::poison`"
                     .to_owned(),

@@ -2,21 +2,16 @@
 
 use super::jars::Jars;
 use super::limits::Effect;
-use super::{
-    Config, Instance, Login, Product, Protocol, etcd, file_name, is_on_host, kafka, nats, rabbitmq, zookeeper,
-};
+use super::{Config, Instance, Login, Product, Protocol, file_name, is_on_host};
 use std::collections::BTreeMap;
-
-/// The products that form clusters. Those that [`PRODUCTS`](super::PRODUCTS) lacks count only where a cluster is tested, so
-/// that a survey of an application doesn't depend on whether the host has them.
-pub const CLUSTERED: &[Product] =
-    &[kafka::PRODUCT, zookeeper::PRODUCT, etcd::PRODUCT, nats::PRODUCT, rabbitmq::PRODUCT];
 
 /// How the nodes of a product form a cluster.
 #[derive(Debug)]
 pub(crate) struct Clustering {
     /// The ends of the scripts with which its images start the server.
     pub(super) scripts: &'static [&'static str],
+    /// Whether any command of its image is taken for its server, since those wrap it in scripts that join the others.
+    pub(super) is_known_by_image: bool,
     /// Its jars, if it runs on a JVM.
     pub(super) jars: Option<&'static Jars>,
     /// What the host runs in place of its image, or why it can't.
@@ -26,9 +21,11 @@ pub(crate) struct Clustering {
     /// Whether it is told to sync each message before it confirms it, which by default it doesn't.
     pub(super) syncs: fn(&Config) -> bool,
     /// The limits that a role can set, as `NAME=value`, each with a small value that keeps the product's promises.
-    pub(super) limits: &'static [&'static str],
+    pub(crate) limits: &'static [&'static str],
     /// The one of them that comes with any other, which would be costly without it.
     pub(super) basic_limit: Option<&'static str>,
+    /// Whether they depend on the version of its server, which must then be asked.
+    pub(crate) limits_differ_by_version: bool,
     /// How a limit with a name and a value reaches a server, whose version may be known.
     pub(super) limit: fn(&Config, &str, &str, Option<[u32; 3]>) -> Effect,
 }
@@ -36,12 +33,14 @@ pub(crate) struct Clustering {
 impl Clustering {
     pub(super) const PLAIN: Self = Self {
         scripts: &[],
+        is_known_by_image: false,
         jars: None,
         launch: |_, _| Ok(Launch::default()),
         client: |_| Ok(Some(Login::default())),
         syncs: |_| false,
         limits: &[],
         basic_limit: None,
+        limits_differ_by_version: false,
         limit: |_, _, _, _| Effect::Unreachable,
     };
 }
@@ -111,14 +110,12 @@ impl Launch {
 impl Instance {
     /// The server of a cluster product that `config` starts, by its image or by its command.
     pub fn clustered(config: Config) -> Option<Self> {
-        let of_image = CLUSTERED.iter().find(|product| product.is_in(&config.reference));
+        let of_image = Product::clustered().find(|product| product.row.is_in(&config.reference));
         let starts = |product: &&Product| product.is_started_by(&config);
         let product = match of_image {
-            Some(product) if product.protocol == Protocol::Amqp || product.runs_server(&config.command) => {
-                product
-            }
+            Some(product) if product.is_known_by_image() || product.runs_server(&config.command) => product,
             // Confluent's and Strimzi's images have both Kafka and ZooKeeper.
-            _ => CLUSTERED.iter().filter(|product| product.protocol != Protocol::Amqp).find(starts)?,
+            _ => Product::clustered().filter(|product| !product.is_known_by_image()).find(starts)?,
         };
         Some(Self { product, config })
     }
@@ -133,11 +130,11 @@ impl Instance {
         let Self { product, config } = self;
         let is_of_image = |first: &String| {
             first.starts_with('-')
-                || product.servers.contains(&file_name(first)) && !is_on_host(first)
+                || product.row.programs.contains(&file_name(first)) && !is_on_host(first)
                 || product.has_script(config)
         };
-        let is_named = CLUSTERED.iter().any(|product| product.is_in(&config.reference));
-        is_named && (product.protocol == Protocol::Amqp || config.command.first().is_none_or(is_of_image))
+        let is_named = Product::clustered().any(|product| product.row.is_in(&config.reference));
+        is_named && (product.is_known_by_image() || config.command.first().is_none_or(is_of_image))
     }
 
     /// What the host runs for the node at `seat`.
@@ -203,21 +200,25 @@ impl Instance {
 }
 
 impl Product {
-    /// Whether it is one of [`CLUSTERED`].
+    /// Whether hogwash can set up a cluster of it.
     pub fn forms_clusters(&self) -> bool {
         self.clustering.is_some()
+    }
+
+    fn is_known_by_image(&self) -> bool {
+        self.clustering.is_some_and(|clustering| clustering.is_known_by_image)
     }
 
     /// Whether `config` names one of the scripts with which its images start.
     fn has_script(&self, config: &Config) -> bool {
         let scripts = self.clustering.map_or(&[][..], |clustering| clustering.scripts);
         let is_script = |word: &String| scripts.iter().any(|end| word.trim_end_matches(';').ends_with(end));
-        self.is_in(&config.reference) && config.words().iter().any(is_script)
+        self.row.is_in(&config.reference) && config.words().iter().any(is_script)
     }
 
     /// Whether the command of `config`, or one in its script, starts this server.
     fn is_started_by(&self, config: &Config) -> bool {
-        let is_server = |word: &String| self.servers.contains(&file_name(word));
+        let is_server = |word: &String| self.row.programs.contains(&file_name(word));
         let words = config.words();
         let begins_command = |before: &String| before == "exec" || before.ends_with([';', '&']);
         let is_class = |word: &String| word.contains('.') && !word.ends_with(".sh") && is_server(word);

@@ -6,7 +6,6 @@ use super::{Clustering, Config, Kind, Launch, Login, Product, Protocol, Seat};
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/bin/etcd",
-    servers: &["etcd"],
     package: "etcd-server",
     port: 2379,
     configured_port: |config| plain_url(config)?.rsplit(':').next()?.trim_end_matches('/').parse().ok(),
@@ -15,7 +14,8 @@ pub(super) const PRODUCT: Product = Product {
     can_run_check: |check| !check.contains("etcd"),
     version: &["etcd", "--version"],
     clustering: Some(&CLUSTERING),
-    ..Product::new(&["etcd"], Kind::Store, Protocol::Etcd, "")
+    is_only_in_clusters: true,
+    ..Product::new(&super::rows::etcd::ROW, Kind::Store, Protocol::Own("etcd"), "")
 };
 
 const CLUSTERING: Clustering = Clustering {
@@ -30,6 +30,7 @@ const CLUSTERING: Clustering = Clustering {
         "backend-batch-interval=1s",
         "watch-progress-notify-interval=200ms",
     ],
+    limits_differ_by_version: true,
     limit,
     ..Clustering::PLAIN
 };

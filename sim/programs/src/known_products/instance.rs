@@ -268,7 +268,7 @@ impl Instance {
         let Self { product, config } = self;
         // `postgres` in a script is more often a host or user than the program.
         let is_server =
-            |word: &String| word.ends_with("-server") && product.servers.contains(&file_name(word));
+            |word: &String| word.ends_with("-server") && product.row.programs.contains(&file_name(word));
         let runs_server = product.runs_server(&(product.completed)(config, config.command.clone()))
             || config.words().iter().any(is_server);
         (product.login)(config).filter(|_| runs_server)

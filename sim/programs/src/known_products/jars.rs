@@ -24,6 +24,10 @@ const CHEAP: [&str; 7] = [
 pub(super) struct Jars {
     /// The variable that names a distribution, or a folder of jars.
     pub(super) home: &'static str,
+    /// That of another product, whose distribution may have these jars too.
+    pub(super) other_home: Option<&'static str>,
+    /// A vendor's folder for them below a distribution's root, beside the usual ones.
+    pub(super) vendors_folder: &'static str,
     /// The start scripts in a distribution's `bin`.
     pub(super) scripts: &'static [&'static str],
     /// The name of usual folders, such as `/opt/NAME`.
@@ -48,7 +52,7 @@ impl Jars {
     /// What is missing, and how to get it.
     pub(super) fn find(&self, config: &Config) -> Result<Found, String> {
         let Self { home, source, .. } = self;
-        let within = |root: &Path| Self::folders(root).into_iter().find_map(|folder| self.found(&folder));
+        let within = |root: &Path| self.folders(root).into_iter().find_map(|folder| self.found(&folder));
         // A role's variable may name a folder of its image.
         let own = config.variable(home).and_then(|root| within(Path::new(root)));
         let named = std::env::var_os(home).filter(|root| !root.is_empty()).map(PathBuf::from);
@@ -73,7 +77,7 @@ impl Jars {
             .into_iter()
             .chain(usual)
             .chain(on_path.filter_map(|bin| Some(Path::new(bin).parent()?.into())));
-        let mut folders = roots.flat_map(|root| Self::folders(&root));
+        let mut folders = roots.flat_map(|root| self.folders(&root));
         folders.find_map(|folder| Some(self.found(&image.file(folder.to_str()?)?)?.version))
     }
 
@@ -86,20 +90,20 @@ impl Jars {
             // The newest first.
             entries(Path::new(above)).into_iter().rev().filter(|path| name_of(path).contains(self.name))
         });
-        // Kafka 3 brings ZooKeeper's jars.
-        let of_kafka = std::env::var_os("KAFKA_HOME").filter(|root| !root.is_empty()).map(PathBuf::from);
+        let of_other =
+            self.other_home.and_then(std::env::var_os).filter(|root| !root.is_empty()).map(PathBuf::from);
         of_scripts
             .chain(path.iter().cloned())
-            .chain(of_kafka)
+            .chain(of_other)
             .chain(unpacked)
             .chain([DEBIANS.into()])
             .collect()
     }
 
     /// Where a distribution at `root` may have its jars.
-    fn folders(root: &Path) -> Vec<PathBuf> {
+    fn folders(&self, root: &Path) -> Vec<PathBuf> {
         let below =
-            ["libs", "lib", "libexec/libs", "libexec", "share/java/kafka"].map(|below| root.join(below));
+            ["libs", "lib", "libexec/libs", "libexec", self.vendors_folder].map(|below| root.join(below));
         below.into_iter().chain([root.to_owned()]).collect()
     }
 

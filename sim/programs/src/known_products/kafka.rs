@@ -7,11 +7,7 @@ use super::{Clustering, Config, Kind, Launch, Login, Product, Protocol, Seat};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-const NAMES: &[&str] =
-    &["kafka", "kafka-native", "cp-kafka", "cp-server", "cp-enterprise-kafka", "confluent-local"];
-
 pub(super) const PRODUCT: Product = Product {
-    servers: &["kafka-server-start.sh", "kafka-server-start", "kafka.Kafka"],
     port: 9092,
     configured_port,
     data_folders: &[
@@ -26,7 +22,10 @@ pub(super) const PRODUCT: Product = Product {
     can_run_check: |_| false,
     titles: &["Kafka"],
     clustering: Some(&CLUSTERING),
-    ..Product::new(NAMES, Kind::Broker, Protocol::Kafka, include_str!("kafka.sh"))
+    is_only_in_clusters: true,
+    start_seconds: 8,
+    scenario_lines: "# Without a leader, controllers ask each other as often as the network allows.\nnetwork.same-rack = \"2ms\"\n",
+    ..Product::new(&super::rows::kafka::ROW, Kind::Broker, Protocol::Own("kafka"), include_str!("kafka.sh"))
 };
 
 const CLUSTERING: Clustering = Clustering {
@@ -48,6 +47,8 @@ const CLUSTERING: Clustering = Clustering {
 
 const JARS: Jars = Jars {
     home: "KAFKA_HOME",
+    other_home: None,
+    vendors_folder: "share/java/kafka",
     scripts: &["kafka-server-start.sh", "kafka-server-start"],
     name: "kafka",
     version: |jar| Some(jar.strip_prefix("kafka_2.")?.split_once('-')?.1),

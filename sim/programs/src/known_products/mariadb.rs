@@ -2,7 +2,6 @@
 
 use super::{Config, DurableFlags, Kind, Login, Passwords, Product, Protocol};
 
-const NAMES: &[&str] = &["mysql", "mariadb", "mysql-server", "percona"];
 /// Each user may change its own password, and end its own sessions. One of them may end by itself meanwhile.
 const ROTATION: &str = r#"port=$1 cli=$(command -v mariadb || command -v mysql)
 sql() { MYSQL_PWD=$2 "$cli" --no-defaults -h127.0.0.1 -P"$port" -u"$1" -NB $3; }
@@ -18,7 +17,6 @@ done"#;
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/sbin/mariadbd",
-    servers: &["mariadbd", "mysqld"],
     package: "mariadb-server",
     port: 3306,
     configured_port,
@@ -54,7 +52,9 @@ pub(super) const PRODUCT: Product = Product {
     titles: &["MySQL", "MariaDB"],
     version: &["sh", "-c", "mariadbd --version 2>/dev/null || mysqld --version"],
     replication: &["wsrep_cluster_address", "wsrep-cluster-address"],
-    ..Product::new(NAMES, Kind::Store, Protocol::MySql, include_str!("mariadb.sh"))
+    start_seconds: 15,
+    shows_leader: false,
+    ..Product::new(&super::rows::mariadb::ROW, Kind::Store, Protocol::MySql, include_str!("mariadb.sh"))
 };
 
 fn accounts(config: &Config) -> Vec<Login> {

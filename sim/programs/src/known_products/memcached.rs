@@ -4,10 +4,15 @@ use super::{Kind, Product, Protocol};
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/bin/memcached",
-    servers: &["memcached"],
     package: "memcached",
     port: 11_211,
     configured_port: |config| config.flag("--port").or_else(|| config.flag("-p"))?.parse().ok(),
     version: &["memcached", "-V"],
-    ..Product::new(&["memcached"], Kind::Cache, Protocol::Memcached, include_str!("memcached.sh"))
+    fails_over: false,
+    ..Product::new(
+        &super::rows::memcached::ROW,
+        Kind::Cache,
+        Protocol::Memcached,
+        include_str!("memcached.sh"),
+    )
 };

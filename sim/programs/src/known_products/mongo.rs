@@ -2,11 +2,8 @@
 
 use super::{Config, Kind, Login, Product, Protocol, UrlOption};
 
-const NAMES: &[&str] = &["mongo", "mongodb", "mongodb-community-server"];
-
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/bin/mongod",
-    servers: &["mongod"],
     package: "mongodb-org-server",
     package_source: Some("MongoDB's own repository has it, and conda-forge as `mongodb`"),
     port: 27_017,
@@ -21,7 +18,8 @@ pub(super) const PRODUCT: Product = Product {
     titles: &["MongoDB"],
     version: &["mongod", "--version"],
     replication: &["replset"],
-    ..Product::new(NAMES, Kind::Store, Protocol::MongoDb, include_str!("mongo.sh"))
+    start_seconds: 15,
+    ..Product::new(&super::rows::mongo::ROW, Kind::Store, Protocol::MongoDb, include_str!("mongo.sh"))
 };
 
 /// hogwash's clients neither log in nor look for a primary.

@@ -5,7 +5,6 @@ use super::{Clustering, Config, Kind, Launch, Login, Product, Protocol, Seat};
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/sbin/nats-server",
-    servers: &["nats-server"],
     package: "nats-server",
     port: 4222,
     configured_port,
@@ -15,7 +14,8 @@ pub(super) const PRODUCT: Product = Product {
     titles: &["NATS"],
     version: &["nats-server", "--version"],
     clustering: Some(&Clustering { scripts: &["/nats/run.sh"], launch, client, syncs, ..Clustering::PLAIN }),
-    ..Product::new(&["nats"], Kind::Broker, Protocol::Nats, "")
+    is_only_in_clusters: true,
+    ..Product::new(&super::rows::nats::ROW, Kind::Broker, Protocol::Own("nats"), "")
 };
 
 /// The files that images ship. They open the usual ports, and start no JetStream.

@@ -4,7 +4,6 @@ use super::{Kind, Product, Protocol, SIGQUIT, Sites};
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/sbin/nginx",
-    servers: &["nginx", "nginx-debug"],
     package: "nginx",
     port: 80,
     sites: Some(Sites {
@@ -13,5 +12,6 @@ pub(super) const PRODUCT: Product = Product {
     }),
     stop_signal: Some(SIGQUIT),
     version: &["nginx", "-v"],
-    ..Product::new(&["nginx", "nginx-unprivileged"], Kind::Proxy, Protocol::Http, include_str!("nginx.sh"))
+
+    ..Product::new(&super::rows::nginx::ROW, Kind::Proxy, Protocol::Http, include_str!("nginx.sh"))
 };

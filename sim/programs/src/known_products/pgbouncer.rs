@@ -11,7 +11,6 @@ const FILES: [&str; 3] = [
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/sbin/pgbouncer",
-    servers: &["pgbouncer"],
     package: "pgbouncer",
     port: 6432,
     configured_port,
@@ -20,7 +19,13 @@ pub(super) const PRODUCT: Product = Product {
     client_timeouts: Some("PGCONNECT_TIMEOUT=2"),
     titles: &["PgBouncer"],
     version: &["pgbouncer", "-V"],
-    ..Product::new(&["pgbouncer"], Kind::Proxy, Protocol::Postgres, include_str!("pgbouncer.sh"))
+
+    ..Product::new(
+        &super::rows::pgbouncer::ROW,
+        Kind::Proxy,
+        Protocol::Postgres,
+        include_str!("pgbouncer.sh"),
+    )
 };
 
 /// The value of `name` in the user's own file, if there is such a file.

@@ -2,7 +2,6 @@
 
 use super::{Config, DurableFlags, Fallback, Kind, Login, Passwords, Product, Protocol, SIGINT};
 
-const NAMES: &[&str] = &["postgres", "postgresql", "postgis", "pgvector", "timescaledb", "pgautoupgrade"];
 /// The second name is Bitnami's, here and in the login.
 const PASSWORD: &[&str] = &["POSTGRES_PASSWORD", "POSTGRESQL_PASSWORD"];
 const ROTATION: &str = r#"export PGHOST=/tmp,/var/run/postgresql PGPORT="$1" PGPASSWORD="$3"
@@ -13,7 +12,6 @@ psql -qX -o /dev/null -v ON_ERROR_STOP=1 -v new="$4" -U "$2" postgres"#;
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/lib/postgresql/*/bin/postgres",
-    servers: &["postgres"],
     package: "postgresql",
     port: 5432,
     configured_port,
@@ -40,7 +38,8 @@ pub(super) const PRODUCT: Product = Product {
         "for folder in /usr/lib/postgresql/*/bin; do PATH=$folder:$PATH; done; postgres --version",
     ],
     replication: &["pg_basebackup", "primary_conninfo"],
-    ..Product::new(NAMES, Kind::Store, Protocol::Postgres, include_str!("postgres.sh"))
+    fails_over: false,
+    ..Product::new(&super::rows::postgres::ROW, Kind::Store, Protocol::Postgres, include_str!("postgres.sh"))
 };
 
 fn configured_port(config: &Config) -> Option<u16> {

@@ -7,7 +7,6 @@ use std::path::{Path, PathBuf};
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/lib/rabbitmq/bin/rabbitmq-server",
-    servers: &["rabbitmq-server"],
     package: "rabbitmq-server",
     port: 5672,
     data_folders: &["/var/lib/rabbitmq"],
@@ -26,10 +25,13 @@ pub(super) const PRODUCT: Product = Product {
         "echo ${RABBITMQ_VERSION:-${APP_VERSION:-/usr/lib/rabbitmq/lib/rabbitmq_server-*}}",
     ],
     clustering: Some(&CLUSTERING),
-    ..Product::new(&["rabbitmq"], Kind::Broker, Protocol::Amqp, include_str!("rabbitmq.sh"))
+    start_seconds: 15,
+    shows_leader: false,
+    ..Product::new(&super::rows::rabbitmq::ROW, Kind::Broker, Protocol::Amqp, include_str!("rabbitmq.sh"))
 };
 
 const CLUSTERING: Clustering = Clustering {
+    is_known_by_image: true,
     launch,
     client,
     limits: &["raft.wal_max_size_bytes=32768", "raft.segment_max_entries=16", "quorum_snapshot_interval=32"],
@@ -47,7 +49,7 @@ const CHEAP: &str = "+IOs false";
 
 /// The start script and the version of the first RabbitMQ on the `PATH`, if that is an unpacked distribution.
 fn unpacked() -> Option<(PathBuf, String)> {
-    let name = PRODUCT.servers[0];
+    let name = PRODUCT.row.programs[0];
     let first =
         std::env::split_paths(&sim::host::path()).find_map(|folder| folder.join(name).canonicalize().ok())?;
     let version = |plugin: DirEntry| Some(plugin.file_name().to_str()?.strip_prefix("rabbit-")?.to_owned());

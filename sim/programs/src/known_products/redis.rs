@@ -2,7 +2,6 @@
 
 use super::{Config, DurableFlags, Kind, Login, Passwords, Product, Protocol};
 
-const NAMES: &[&str] = &["redis", "redismod", "redis-stack", "redis-stack-server", "valkey"];
 /// The second password is the judge's own.
 const ROTATION: &str = r#"port=$1 cli=$(command -v redis-cli || command -v valkey-cli)
 ask() { "$cli" -p "$port" --no-auth-warning -a "$@"; }
@@ -10,7 +9,6 @@ ask() { "$cli" -p "$port" --no-auth-warning -a "$@"; }
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/bin/redis-server",
-    servers: &["redis-server", "valkey-server", "redis-stack-server"],
     package: "redis-server",
     port: 6379,
     configured_port: |config| directive(config, "port")?.parse().ok(),
@@ -35,7 +33,8 @@ pub(super) const PRODUCT: Product = Product {
     titles: &["Redis", "Valkey"],
     version: &["redis-server", "--version"],
     replication: &["replicaof", "slaveof", "master_host", "primary_host", "cluster-enabled"],
-    ..Product::new(NAMES, Kind::Store, Protocol::Redis, include_str!("redis.sh"))
+    fails_over: false,
+    ..Product::new(&super::rows::redis::ROW, Kind::Store, Protocol::Redis, include_str!("redis.sh"))
 };
 
 /// Whether it drops any key when its memory is full.

@@ -23,12 +23,12 @@ fn each_entrypoint_belongs_to_a_complete_product() {
     let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/known_products")).unwrap();
     let scripts = files.map(|file| file.unwrap().path()).filter(|path| path.extension().unwrap() == "sh");
     let scripts: BTreeSet<String> = scripts.map(|path| std::fs::read_to_string(path).unwrap()).collect();
-    let all = PRODUCTS.iter().chain(CLUSTERED).filter(|product| !product.entrypoint.is_empty());
+    let all = ALL.iter().filter(|product| !product.entrypoint.is_empty());
     assert!(scripts == all.map(|product| product.entrypoint.to_owned()).collect());
-    for product in PRODUCTS {
+    for product in Product::all() {
         assert!(!product.package.is_empty(), "{}", product.name());
         assert_eq!(Product::of_program(product.program).map(Product::name), Some(product.name()));
-        assert!(product.names.iter().all(|name| Product::find(name).unwrap().name() == product.name()));
+        assert!(product.row.images.iter().all(|name| Product::find(name).unwrap().name() == product.name()));
         assert_eq!(product.data_folders.is_empty(), matches!(product.kind, Kind::Cache | Kind::Proxy));
     }
 }

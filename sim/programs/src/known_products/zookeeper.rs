@@ -7,12 +7,6 @@ use super::{Clustering, Config, Kind, Launch, Login, Product, Protocol, Seat};
 use std::collections::BTreeMap;
 
 pub(super) const PRODUCT: Product = Product {
-    servers: &[
-        "zkServer.sh",
-        "zookeeper-server-start.sh",
-        "zookeeper-server-start",
-        "org.apache.zookeeper.server.quorum.QuorumPeerMain",
-    ],
     package: "zookeeper",
     port: 2181,
     configured_port,
@@ -21,10 +15,11 @@ pub(super) const PRODUCT: Product = Product {
     can_run_check: |_| false,
     titles: &["ZooKeeper"],
     clustering: Some(&CLUSTERING),
+    is_only_in_clusters: true,
     ..Product::new(
-        &["zookeeper", "cp-zookeeper"],
+        &super::rows::zookeeper::ROW,
         Kind::Store,
-        Protocol::ZooKeeper,
+        Protocol::Own("zookeeper"),
         include_str!("zookeeper.sh"),
     )
 };
@@ -45,6 +40,9 @@ const CLUSTERING: Clustering = Clustering {
 
 const JARS: Jars = Jars {
     home: "ZOOKEEPER_HOME",
+    // Kafka 3 brings it.
+    other_home: Some("KAFKA_HOME"),
+    vendors_folder: "share/java/kafka",
     scripts: &["zkServer.sh", "zkServer"],
     name: "zookeeper",
     version: |jar| jar.strip_prefix("zookeeper-").filter(|rest| rest.starts_with(char::is_numeric)),

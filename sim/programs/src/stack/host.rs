@@ -51,7 +51,7 @@ pub(super) const SETTINGS: &[Setting] = &[
 
 /// The least time that a read of the wall clock takes. Applications make IDs from its microseconds.
 pub(super) fn wall_read_ns(deployment: &Deployment) -> u64 {
-    let is_application = ["web", crate::effects::CLIENT].contains(&deployment.setting(clients::PROTOCOL))
+    let is_application = deployment.workload().is_application()
         || deployment.nodes.iter().any(|node| outside::is_stand_in(deployment, &node.role));
     if is_application && !deployment.flag(FAST_CLOCK) { 1_000 } else { 0 }
 }

@@ -41,7 +41,8 @@ pub(super) async fn run(program: Program, process: Process) {
     }
     let program = crate::rotation::follow(program, &process);
     linux::aliases::publish(deployment);
-    let probe = Probe::of(deployment, role, LIVENESS).ok().flatten().filter(|_| option("once") != "true");
+    let runs_once = deployment.runs_once(role);
+    let probe = Probe::of(deployment, role, LIVENESS).ok().flatten().filter(|_| !runs_once);
     let _probing = probe.map(|probe| sim::task::spawn(probe.watch()));
     let _readiness = crate::readiness::watch(deployment, role);
     if let Ok(nanoseconds) = sim::duration_text::parse(option("start")) {
@@ -59,8 +60,8 @@ pub(super) async fn run(program: Program, process: Process) {
         health::hear(text);
         facts::record(text);
     });
-    crate::judging::start(&process, option("once") == "true");
-    let at_work = (option("once") == "true").then(facts::AtWork::new);
+    crate::judging::start(&process, runs_once);
+    let at_work = runs_once.then(facts::AtWork::new);
     let commands = boot::commands(&process);
     let end = if start.is_some_and(|start| start.is_finished) { Ok(End::Exited(0)) } else { end.await };
     drop((running, commands));
@@ -69,7 +70,7 @@ pub(super) async fn run(program: Program, process: Process) {
         node::set_restart(node::Restart::NEVER);
     }
     let end = match end {
-        Ok(End::Exited(0)) if option("once") == "true" => {
+        Ok(End::Exited(0)) if runs_once => {
             node::record(Fact::Complete {});
             drop(at_work);
             health::pass();
@@ -106,7 +107,7 @@ fn awaited<'a>(deployment: &'a Deployment, role: &str) -> Vec<&'a str> {
     let (mut all, mut next) = (Vec::from_iter(option(role, "after").split_whitespace()), 0);
     while let Some(other) = all.get(next).copied() {
         if health::awaited_port(deployment, other) == 0
-            && option(other, "once") != "true"
+            && !deployment.runs_once(other)
             && option(other, "health").is_empty()
         {
             let earlier = option(other, "after").split_whitespace();
@@ -155,10 +156,9 @@ async fn all_answer(deployment: &Deployment, port: impl Fn(&str) -> u16) {
 
 /// Waits until the programs of these roles that run once, and answer on no port, have ended well.
 async fn all_finished(deployment: &Deployment, counts: impl Fn(&str) -> bool) {
-    let is = |role: &str, key: &str, value: &str| deployment.program(role, key) == Some(value);
     let answers = |role: &str| deployment.program(role, "ready").is_some_and(|port| port != "0");
     for node in &deployment.nodes {
-        if counts(&node.role) && is(&node.role, "once", "true") && !answers(&node.role) {
+        if counts(&node.role) && deployment.runs_once(&node.role) && !answers(&node.role) {
             while !FINISHED.with_borrow(|finished| finished.contains(&node.name)) {
                 time::sleep(FINISHED_POLL).await;
             }

@@ -4,8 +4,9 @@ use super::program::Keys;
 use crate::Program;
 use crate::keys::HOSTNAME;
 use crate::known_products::limits::LIMITS;
-use crate::known_products::{Config, Instance, Launch, Protocol, Seat};
+use crate::known_products::{Config, Instance, Launch, Product, Seat};
 use crate::starts::{Extent, Preparation};
+use sim::description::Workload;
 use sim::plan::NodePlan;
 use sim::stack::{CLUSTER, CannotRun, IMAGE, program_roles};
 use sim::text::fill_placeholders;
@@ -23,9 +24,10 @@ pub(super) fn implied(settings: &BTreeMap<String, String>, nodes: &[NodePlan]) -
             |instance: &Instance| instance.config.command.first().is_none_or(|word| word.starts_with('-'));
         let Some(instance) = Instance::clustered_in_role(key).filter(is_plain) else { continue };
         let is_several = nodes.iter().filter(|node| node.role == role).count() > 1;
-        // Only the built-in client needs the nodes of RabbitMQ to be one broker.
-        let is_joined = is_several && settings.get(clients::PROTOCOL).is_some_and(|client| client == "amqp");
-        if crate::images::has_image(key) || !is_joined && instance.product.protocol == Protocol::Amqp {
+        // Only the built-in client needs nodes that can serve alone to be one cluster.
+        let row = instance.product.row;
+        let is_joined = row.elects || is_several && Workload::of(settings).product() == Some(row);
+        if crate::images::has_image(key) || !is_joined {
             continue;
         }
         implied.extend(is_several.then(|| (format!("{role}.{CLUSTER}"), role.to_owned())));
@@ -58,7 +60,12 @@ impl Keys<'_> {
             CannotRun { program: program.to_owned(), reason }
         };
         let Some(mut instance) = Instance::clustered(self.config()) else {
-            let reason = format!("only Kafka, ZooKeeper, etcd and RabbitMQ have `{LIMITS}`");
+            let limited =
+                Product::clustered().filter(|it| it.clustering.is_some_and(|it| !it.limits.is_empty()));
+            let reason = format!(
+                "only these products have `{LIMITS}`: {}",
+                Vec::from_iter(limited.map(|it| it.titles[0])).join(", ")
+            );
             return if self.get(LIMITS).trim().is_empty() { Ok(None) } else { Err(cannot(reason)) };
         };
         let versions = self.deployment.prepared::<Preparation>().map(|prepared| &prepared.versions);

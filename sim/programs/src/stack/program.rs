@@ -3,12 +3,13 @@
 use super::member::Member;
 use super::{container, stand_in};
 use crate::command::{self, Target};
-use crate::keys::{DIGEST, ENTRYPOINT, HOSTNAME, PRODUCT};
-use crate::known_products::{CLUSTERED, Config, Instance, PRODUCTS, Product};
+use crate::keys::{DIGEST, ENTRYPOINT, HOSTNAME};
+use crate::known_products::{Config, Instance, Product};
 use crate::starts::Extent;
 use crate::{Program, Refusal, health, probe, rollout};
 use cluster::{STAND_IN, StandIn};
 use images::{Image, Sources};
+use sim::description::PRODUCT;
 use sim::fault::stalls::{self, MODES};
 use sim::fs::FileSystem;
 use sim::stack::{CannotRun, Deployment, FILE_SYSTEM, FILES, IMAGE, RUN, is_image_path};
@@ -163,7 +164,7 @@ impl Keys<'_> {
             user: self.get("user").parse().ok(),
             hostname: Some(target.fill(self.get(HOSTNAME))).filter(|name| !name.is_empty()),
             has_stall_probes: MODES[1..].contains(&self.get(stalls::KEY)),
-            runs_once: self.get("once") == "true",
+            runs_once: self.deployment.runs_once(self.target.role),
             timer_slack: deployment.duration(super::host::TIMER_SLACK),
             is_portable: deployment.flag(super::host::PORTABLE),
             wall_read_ns: super::host::wall_read_ns(deployment),
@@ -251,8 +252,9 @@ impl Keys<'_> {
             }
             // `--pull` asks for the image, where a command would else run the host's program.
             None if !name.is_empty() && (!runs || sources.is_some_and(Sources::may_pull)) => {
-                let others = CLUSTERED.iter().map(Product::name).filter(|name| Product::find(name).is_none());
-                let known = Vec::from_iter(PRODUCTS.iter().map(Product::name).chain(others)).join(", ");
+                let others =
+                    Product::clustered().map(Product::name).filter(|name| Product::find(name).is_none());
+                let known = Vec::from_iter(Product::all().map(Product::name).chain(others)).join(", ");
                 match sources.map(|sources| sources.get(&name.parse()?)) {
                     Some(Ok(digest)) => {
                         format!("pin the image, so that runs repeat: add `digest = \"{digest}\"`")

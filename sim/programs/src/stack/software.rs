@@ -2,7 +2,7 @@
 
 use super::program::Keys;
 use crate::command::Target;
-use crate::known_products::{Instance, Product, Protocol, file_name};
+use crate::known_products::{Instance, Product, file_name};
 use crate::starts::{Extent, Preparation, Starts};
 use crate::{End, Line, Program};
 use sim::plan::{NodePlan, Plan};
@@ -47,7 +47,7 @@ pub fn software(plan: &Plan, stack: &dyn Stack) -> Vec<Software> {
 pub(super) fn for_limits(deployment: &Deployment) -> BTreeMap<String, String> {
     let version = |keys: Keys<'_>| {
         let instance = Instance::clustered_in_role(|key| keys.get(key))?;
-        (instance.product.protocol == Protocol::Etcd).then_some(())?;
+        instance.product.clustering?.limits_differ_by_version.then_some(())?;
         Some((keys.target.role.to_owned(), number(&keys.ask_version(instance.product)?)?))
     };
     roles(deployment).filter(|keys| !keys.limits().is_empty()).filter_map(version).collect()
@@ -65,7 +65,7 @@ fn roles<'a>(deployment: &'a Deployment) -> impl Iterator<Item = Keys<'a>> {
 impl Keys<'_> {
     fn software(&self) -> Option<Software> {
         let is_named = [IMAGE, sim::stack::CLUSTER].iter().any(|key| !self.get(key).is_empty());
-        (is_named && self.get("once") != "true").then_some(())?;
+        (is_named && !self.deployment.runs_once(self.target.role)).then_some(())?;
         let member = self.member(Extent::Whole).ok()?;
         let product = member
             .as_ref()

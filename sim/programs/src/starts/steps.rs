@@ -4,6 +4,7 @@ use super::Extent;
 use super::rehearsal::{Job, Kind};
 use crate::Program;
 use crate::known_products::{Instance, Product};
+use sim::description::runs_once;
 use sim::plan::NodePlan;
 use sim::stack::Deployment;
 use std::collections::{BTreeMap, BTreeSet};
@@ -128,12 +129,12 @@ impl<'a> Role<'a> {
 
     /// Whether others wait for its end, and not for its port.
     fn ends(self) -> bool {
-        self.option("once") == "true" && matches!(self.option("ready"), "" | "0")
+        runs_once(|key| self.option(key)) && matches!(self.option("ready"), "" | "0")
     }
 
     /// Whether it has all its data on its disk when it stops. `None` if it isn't a known server.
     fn is_durable(self) -> Option<bool> {
-        let image = Product::of_role(|key| self.option(key)).filter(|_| self.option("once") != "true");
+        let image = Product::of_role(|key| self.option(key)).filter(|_| !runs_once(|key| self.option(key)));
         image.map(|image| image.is_database)
     }
 

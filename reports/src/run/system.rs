@@ -1,0 +1,105 @@
+//! Says what hogwash took the system for, which parts of that are guesses, and which keys replace them.
+
+use super::analysis::{Analysis, Subject, Topic};
+use invariants::tolerances::{FAILOVER_NS, FAILOVER_OUTAGE_NS, REPLICA_OUTAGE_NS};
+use serde_json::{Value, json};
+use sim::description::{
+    Answer, Basis, DUTY, Duty, FAILOVER, Failover, KIND, Kind, MAY_FAIL, Replicas, Role, System,
+};
+use sim::duration_text::readable;
+use sim::plan::Plan;
+use sim::stack::CLUSTER;
+
+pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
+    of(run.plan)
+}
+
+/// Nothing for a service in Rust, whose stack says what its roles are.
+pub(crate) fn of(plan: &Plan) -> Analysis {
+    let mut found = Analysis::new("system", Topic::Setup, "What hogwash took the system for");
+    if !plan.is_programs() {
+        return found;
+    }
+    let system = System::of(plan);
+    let mut parts: Vec<(String, String)> = Vec::new();
+    for set in &system.replicas {
+        let Some(role) = system.role(&set.roles[0]).filter(|role| !role.is_outside) else { continue };
+        let (roles, text) = (set.roles.join(", "), words(set, role, plan));
+        match parts.iter_mut().find(|(_, known)| *known == text && set.nodes.len() == 1) {
+            Some((names, _)) => names.extend([", ", &roles]),
+            None => parts.push((roles, text)),
+        }
+    }
+    let part = |(roles, text): &(String, String)| {
+        let each = if roles.contains(',') && text.starts_with("a ") { "each " } else { "" };
+        format!("{roles}: {each}{text}")
+    };
+    found.line("system", Vec::from_iter(parts.iter().map(part)).join("; "));
+    found.field("system", json(&system));
+    found
+}
+
+fn words(set: &Replicas, role: &Role, plan: &Plan) -> String {
+    if role.kind.value != Kind::Server {
+        return format!("a {}{}", role.kind.value.word(), guess(&role.kind, KIND));
+    }
+    let duty = match set.duty.value {
+        Duty::Cache => Some("a cache"),
+        Duty::Manager => Some("a manager of failovers"),
+        Duty::Coordinator => Some("a store of the managers"),
+        _ => None,
+    };
+    let mut parts = Vec::from_iter(duty.map(|duty| format!("{duty}{}", guess(&set.duty, DUTY))));
+    let (count, may_fail) = (set.nodes.len(), set.may_fail.value);
+    if count > 1 {
+        let are_guessed = set.roles.len() > 1 && set.basis == Basis::Guessed;
+        let how = if are_guessed { format!(" (a guess: set `{CLUSTER}`)") } else { String::new() };
+        parts.push(format!(
+            "{count} replicas{how}, of which {may_fail} may fail{}",
+            guess(&set.may_fail, MAY_FAIL)
+        ));
+    } else if parts.is_empty() {
+        parts.push(if may_fail > 0 { "a server that may fail" } else { "a single server" }.to_owned());
+    }
+    if may_fail == 0 {
+        return parts.join(", ");
+    }
+    if set.is_needed() {
+        let how = match set.failover.value {
+            Failover::Election => "with an election",
+            Failover::Manager => "with a managed failover",
+            _ => "without a failover",
+        };
+        parts.push(format!("{how}{}", guess(&set.failover, FAILOVER)));
+    }
+    let limit = match plan.objectives.errors_for_ns {
+        Some(_) => return parts.join(", "),
+        None if set.fails_over() => readable(FAILOVER_OUTAGE_NS),
+        None if set.is_needed() => format!(
+            "{}, or {} if it is partial, unless the run shows an election",
+            readable(FAILOVER_NS),
+            readable(REPLICA_OUTAGE_NS)
+        ),
+        None => readable(FAILOVER_NS),
+    };
+    format!("{}, so an outage may last {limit}", parts.join(", "))
+}
+
+fn guess<T>(answer: &Answer<T>, key: &str) -> String {
+    if answer.is_guessed() { format!(" (a guess: set `{key}`)") } else { String::new() }
+}
+
+/// Every answer, with its basis.
+pub(crate) fn json(system: &System) -> Value {
+    let role = |role: &Role| {
+        let product =
+            role.product.map(|product| json!({"value": product.value.name(), "basis": product.basis}));
+        json!({"name": role.name, "kind": role.kind, "product": product, "gives-up-after-ns": role.gives_up_ns})
+    };
+    let set = |set: &Replicas| {
+        json!({"roles": set.roles, "nodes": set.nodes, "basis": set.basis, "duty": set.duty, "failover": set.failover,
+            "may-fail": set.may_fail})
+    };
+    json!({"workload": system.workload.name, "roles": Value::from_iter(system.roles.iter().map(role)),
+        "replicas": Value::from_iter(system.replicas.iter().map(set))})
+}

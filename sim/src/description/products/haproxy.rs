@@ -1,0 +1,6 @@
+//! HAProxy.
+
+use crate::description::Product;
+
+/// Its row.
+pub const ROW: Product = Product::plain(&["haproxy"], &["haproxy"]);

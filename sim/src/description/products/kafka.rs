@@ -1,0 +1,22 @@
+//! Kafka.
+
+use crate::description::{Cure, Product, Workload};
+
+/// Its row.
+pub const ROW: Product = Product {
+    elects: true,
+    // `initial.broker.registration.timeout.ms`
+    gives_up_ns: Some(60_000_000_000),
+    workloads: &[Workload {
+        cure: Some(Cure {
+            option: "flush",
+            title: "`flush.messages=1`",
+            why: "A confirmation waits for the disk.",
+        }),
+        ..Workload::of_messages("kafka")
+    }],
+    ..Product::store(
+        &["kafka", "kafka-native", "cp-kafka", "cp-server", "cp-enterprise-kafka", "confluent-local"],
+        &["kafka-server-start.sh", "kafka-server-start", "kafka.Kafka"],
+    )
+};
