@@ -39,6 +39,8 @@ pub const OUTAGE_FAILED_PERCENT: u64 = 10;
 
 /// A replica may lag by this much without faults, and for this time after one.
 pub const LAG_NS: u64 = SECOND;
+/// A watch may lag behind its own replica by this much without faults. etcd lets slow watches catch up ten times a second.
+pub const WATCH_LAG_NS: u64 = 5 * SECOND;
 
 // Effects
 

@@ -136,7 +136,7 @@ impl Violations {
         &mut self,
         at_ns: u64,
         shape: &str,
-        id: Option<Id>,
+        ids: impl IntoIterator<Item = Id>,
         message: String,
         evidence: Vec<String>,
     ) {
@@ -146,11 +146,11 @@ impl Violations {
                 if known.violation.evidence.len() + evidence.len() <= EVIDENCE_LINES {
                     known.shown += 1;
                     known.violation.evidence.extend(evidence);
-                    known.violation.ids.extend(id);
+                    known.violation.ids.extend(ids);
                 }
             }
             None => {
-                let (shape, ids) = (shape.to_owned(), id.into_iter().collect());
+                let (shape, ids) = (shape.to_owned(), ids.into_iter().collect());
                 let violation = Violation { at_ns, message, shape, ids, evidence };
                 self.0.push(Gathered { violation, victims: 1, shown: 1 });
             }

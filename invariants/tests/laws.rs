@@ -235,6 +235,12 @@ fn a_law_is_broken_at_the_event_that_breaks_it_and_not_before() {
             }
             let finding = invariant.finish();
             let told_ns = finding.violations.iter().map(|violation| violation.at_ns).min();
+            // Any later answer may explain one about revisions. So these are judged in the end, and dated by their evidence.
+            if told_ns.is_some() && events.iter().any(|event| matches!(event.fact, Fact::Propose { .. })) {
+                assert_eq!(first_ns, events.last().map(|end| end.at_ns), "{}", path.display());
+                let latest = finding.violations[0].evidence.last().unwrap();
+                first_ns = Some(from_text(latest, &NODES).unwrap()[0].at_ns);
+            }
             assert_eq!(first_ns, told_ns, "{}", path.display());
         }
     }

@@ -309,7 +309,7 @@ impl Invariant for Store {
                 self.settle_missed(event.at_ns);
                 // A lost write breaks the history of revisions too, and is one failure.
                 if self.violations.is_empty() {
-                    self.revisions.report(event.at_ns, &self.names, &mut self.violations);
+                    self.revisions.report(&self.names, &mut self.violations);
                 }
             }
             Fact::Drained {} => {

@@ -61,6 +61,15 @@ pub(crate) fn is_of_request(fact: &Fact, id: Id) -> bool {
         | Fact::Transact { id: of, .. }
         | Fact::Commit { id: of, .. }
         | Fact::Abort { id: of, .. }
+        | Fact::Invoke { id: of, .. }
+        | Fact::Return { id: of, .. }
+        | Fact::Require { id: of, .. }
+        | Fact::Decline { id: of, .. }
+        | Fact::Compact { id: of, .. }
+        | Fact::Apply { id: of, .. }
+        | Fact::View { id: of, .. }
+        | Fact::Watch { id: of, .. }
+        | Fact::Notify { id: of, .. }
         | Fact::Read { id: of, .. }
         | Fact::Found { id: of, .. } => *of == id,
         _ => false,
@@ -226,6 +235,30 @@ fn of_replicas(fact: &Fact) -> String {
         Fact::Expire { lease, revision } => {
             format!("knows that lease {lease} has ended by revision {revision}")
         }
+        other => of_requests(other),
+    }
+}
+
+/// The facts about single requests to a replica.
+fn of_requests(fact: &Fact) -> String {
+    match fact {
+        Fact::Invoke { id, replica, request } => format!("asks {replica}: {request} (request {id})"),
+        Fact::Return { id, error } if error.is_empty() => format!("ends request {id}"),
+        Fact::Return { id, error } => format!("request {id} fails: {error}"),
+        Fact::Require { id, condition, key, number } => {
+            format!("request {id} requires that {}", condition.describe(key, *number))
+        }
+        Fact::Decline { id, replica, reason, .. } => {
+            format!("{replica} refuses request {id}, since {}", reason.describe())
+        }
+        Fact::Compact { replica, revision, .. } => {
+            format!("{replica} has compacted all before revision {revision}")
+        }
+        Fact::Stat { key, revision, version, .. } => {
+            format!("finds version {version} of {key} at revision {revision}")
+        }
+        Fact::Notify { replica, key, .. } => format!("{replica} reports a change of {key}"),
+        Fact::Lapse { lease, .. } => format!("stops waiting for the end of lease {lease}"),
         other => of_effects(other),
     }
 }

@@ -38,6 +38,7 @@ mod redis;
 mod redis_streams;
 mod reread;
 pub mod restraint;
+mod revisions;
 mod rsa;
 mod s3;
 mod session;

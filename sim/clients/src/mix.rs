@@ -23,6 +23,8 @@ const TESTER: u32 = 2_000_000;
 pub(super) const WAITS_AT_MOST: Duration = Duration::from_secs(2);
 /// The least time between two actions of an operator, so that the cluster serves in between.
 const OPERATOR_PAUSE: Duration = Duration::from_secs(2);
+/// Faults alone may explain fewer failures of an operation.
+const FAILURES_LEAST: u32 = 5;
 const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 /// What clients can ask of a product.
@@ -81,6 +83,8 @@ pub(super) use operations;
 struct Shared {
     ids: u32,
     skipped: BTreeSet<String>,
+    /// By operation, how often it has failed, and its latest error; `None` once it has succeeded.
+    failures: BTreeMap<&'static str, Option<(u32, String)>>,
     operator_acted: Option<Instant>,
     is_prepared: bool,
     /// Until when an attempt to prepare is under way, the number of these, and their errors.
@@ -151,8 +155,26 @@ pub(super) async fn make(operation: &Operation, settings: &Settings, pool: &Pool
         pool.give_back(endpoint, connection);
         Ok::<_, Trouble>(())
     });
-    if let Ok(Err(trouble @ Trouble::Refused { .. })) = made.await {
+    let made = made.await.unwrap_or_else(|_| Err(Trouble::unknown("no answer in time")));
+    if let Err(trouble @ Trouble::Refused { .. }) = &made {
         skip(&name, trouble.why());
+    }
+    SHARED.with_borrow_mut(|shared| {
+        let failures = shared.failures.entry(operation.word).or_insert(Some((0, String::new())));
+        *failures =
+            failures.take().zip(made.err()).map(|((count, _), last)| (count + 1, last.why().to_owned()));
+    });
+}
+
+/// Records which operations aren't tested, since they have only ever failed.
+pub(super) fn skip_failing() {
+    for (word, failures) in SHARED.with_borrow_mut(|shared| std::mem::take(&mut shared.failures)) {
+        if let Some((count @ FAILURES_LEAST.., last)) = failures {
+            skip(
+                &format!("`{word}`"),
+                &format!("all its {count} attempts have failed, the last with: {last}"),
+            );
+        }
     }
 }
 

@@ -48,6 +48,7 @@ pub(super) async fn in_time<T>(work: impl Future<Output = Result<T, Trouble>>) -
 pub(super) async fn all(settings: &Settings) {
     let About { read_replicas, read_copies, .. } = settings.protocol.about();
     let Some(read_replicas) = read_replicas else { return };
+    mix::skip_failing();
     let (begun, mut pause) = (Instant::now(), PAUSE);
     let (mut noted, mut is_recorded) = (None, false);
     let (mut readings, mut is_settled) = (Vec::<Reading>::new(), false);

@@ -8,13 +8,15 @@ use super::leader::Leader;
 use super::leader::{Replica, Standing};
 use super::mix::{self, Repertoire};
 use super::reread::Reading;
+use super::revisions::{self, invocation, require};
 use super::settings::{Endpoint, Settings};
 use super::wire::Wire;
 use super::{About, Speak, Trouble, value};
-use session::{Change, Node, Session};
-use sim::history::{Fact, Id, Version};
+use session::{Change, Conflict, Node, Session};
+use sim::history::{Condition, Fact, Id, Refusal, Version};
 use sim::node::record;
 use std::cell::Cell;
+use std::time::Duration;
 
 pub(super) const ABOUT: About = About {
     has_sessions: true,
@@ -33,6 +35,8 @@ const SESSION_TIMEOUT_MS: i32 = 30_000;
 thread_local! {
     /// The newest transaction that a client has seen. Each world has its own thread.
     static NEWEST: Cell<u64> = const { Cell::new(0) };
+    /// Whether the parent of all keys surely exists.
+    static HAS_PARENT: Cell<bool> = const { Cell::new(false) };
 }
 
 #[derive(Debug)]
@@ -62,7 +66,9 @@ impl Speak for Connection {
         let seen = NEWEST.get();
         let mut found = self.view(key, false).await?;
         if found.0 < seen {
-            self.session.sync().await?;
+            let id = mix::next_id();
+            self.invoke(id, "sync");
+            revisions::noting(id, self.session.sync().await).map(|()| revisions::done(id))?;
             found = self.view(key, false).await?;
         }
         if found.0 < seen {
@@ -76,13 +82,11 @@ impl Speak for Connection {
 
     async fn set(&mut self, key: &str, value: &str) -> Result<(), Trouble> {
         let id = value::owner(value, self.value_bytes);
-        record(Fact::Propose { id, puts: key.to_owned(), deletes: String::new(), lease: 0 });
         // A request that fails is a transaction too, so the likelier one comes first.
         let (create, set) =
             (Change::Create { key, value, is_ephemeral: false }, Change::Set { key, value, version: None });
         for change in [create, set] {
-            if let Some(zxid) = self.session.change(&[change]).await? {
-                self.applied(id, zxid, vec![Version::new(key, Some(id), zxid)]);
+            if self.commit(id, &[change], 0).await? {
                 return Ok(());
             }
         }
@@ -98,38 +102,74 @@ impl Speak for Connection {
 impl Connection {
     /// Makes the parent of all keys.
     pub(super) async fn prepare(&mut self) -> Result<(), Trouble> {
-        self.session.change(&[Change::Create { key: "", value: "", is_ephemeral: false }]).await.map(drop)
+        let parent = Change::Create { key: "", value: "", is_ephemeral: false };
+        self.session.change(&[parent]).await.map(|_| HAS_PARENT.set(true))
     }
 
-    fn applied(&self, id: Id, revision: u64, versions: Vec<Version>) {
-        NEWEST.set(NEWEST.get().max(revision));
-        record(Fact::Apply { id, replica: self.endpoint.node.clone(), revision, versions });
+    fn invoke(&self, id: Id, request: impl Into<String>) {
+        record(invocation(id, &self.endpoint, request));
+    }
+
+    /// Makes `changes` as request `id`, and records all of that. Returns whether their conditions held.
+    async fn commit(&mut self, id: Id, changes: &[Change<'_>], lease: u64) -> Result<bool, Trouble> {
+        let value = |change: &Change<'_>| (!matches!(change, Change::Delete { .. })).then_some(id);
+        let keys = |wanted| {
+            Vec::from_iter(changes.iter().filter(|it| value(it) == wanted).map(Change::key)).join(" ")
+        };
+        self.invoke(id, Vec::from_iter(changes.iter().map(Change::to_string)).join(", "));
+        record(Fact::Propose { id, puts: keys(Some(id)), deletes: keys(None), lease });
+        for change in changes {
+            let (condition, number) = change.condition();
+            require(id, condition, change.key(), number);
+        }
+        let (replica, has_parent) = (self.endpoint.node.clone(), HAS_PARENT.get());
+        let answer = revisions::noting(id, self.session.change(changes).await)?;
+        match answer {
+            Ok(revision) => {
+                NEWEST.set(NEWEST.get().max(revision));
+                let versions = changes.iter().map(|it| Version::new(it.key(), value(it), revision)).collect();
+                record(Fact::Apply { id, replica, revision, versions });
+            }
+            Err(Conflict { zxid, error }) => {
+                record(Fact::Return { id, error: error.to_owned() });
+                // Without the parent, no key explains the conflict.
+                let revision = if has_parent { zxid } else { 0 };
+                record(Fact::Decline { id, replica, reason: Refusal::Conflict, revision });
+            }
+        }
+        Ok(answer.is_ok())
     }
 
     fn version(&self, key: &str, node: &Node) -> Version {
         Version::new(key, Some(value::owner(&node.value, self.value_bytes)), node.zxid)
     }
 
-    fn viewed(&self, keys: &str, revision: u64, versions: Vec<Version>) -> Fact {
-        Fact::View {
-            id: mix::next_id(),
-            replica: self.endpoint.node.clone(),
-            keys: keys.to_owned(),
-            revision,
-            versions,
-        }
+    fn viewed(&self, id: Id, keys: &str, revision: u64, versions: Vec<Version>) -> Fact {
+        Fact::View { id, replica: self.endpoint.node.clone(), keys: keys.to_owned(), revision, versions }
     }
 
     /// Reads `key`, and records that. Returns the server's last transaction too.
     async fn view(&mut self, key: &str, watched: bool) -> Result<(u64, Option<Node>), Trouble> {
-        let (zxid, node) = self.session.get(&[key], watched).await?.swap_remove(0);
+        let id = mix::next_id();
+        self.invoke(id, format!("get {key}{}", if watched { ", and watch it" } else { "" }));
+        if self.session.seen > 0 {
+            require(id, Condition::Reached, "", self.session.seen);
+        }
+        let (zxid, node) = revisions::noting(id, self.session.get(&[key], watched).await)?.swap_remove(0);
         NEWEST.set(NEWEST.get().max(zxid));
-        record(self.viewed(key, zxid, Vec::from_iter(node.iter().map(|node| self.version(key, node)))));
+        record(self.viewed(id, key, zxid, Vec::from_iter(node.iter().map(|node| self.version(key, node)))));
+        if let Some(node) = &node {
+            revisions::count(id, &self.version(key, node), node.version.cast_unsigned().into());
+        }
+        match watched && node.is_some() {
+            true => self.session.begin_watch(id, key, zxid),
+            false => self.session.record_silence(key, zxid),
+        }
         Ok((zxid, node))
     }
 
-    /// All nodes of this server, at one moment after the last write.
-    async fn contents(&mut self) -> Result<Vec<Fact>, Trouble> {
+    /// All nodes of this server, at one moment after the last write. It waits with `patience` for abandoned sessions to expire.
+    async fn contents(&mut self, patience: Duration) -> Result<Vec<Fact>, Trouble> {
         self.session.sync().await?;
         let (begun, _) = self.session.get(&[""], false).await?.swap_remove(0);
         let mut keys = self.session.keys().await?;
@@ -146,7 +186,10 @@ impl Connection {
             return Err(Trouble::unavailable("its data still changes"));
         }
         let versions = keys.iter().zip(nodes).filter_map(|(key, (_, node))| Some(self.version(key, &node?)));
-        Ok(vec![self.viewed("*", begun, versions.collect())])
+        let (id, versions) = (mix::next_id(), Vec::from_iter(versions));
+        let mut facts = revisions::lapses(&self.endpoint.node, &versions, patience)?;
+        facts.extend([invocation(id, &self.endpoint, "get *"), self.viewed(id, "*", begun, versions)]);
+        Ok(facts)
     }
 }
 
@@ -154,7 +197,8 @@ impl Connection {
 pub(super) async fn read_replicas(settings: &Settings) -> Vec<Reading> {
     let mut readings = Vec::new();
     for endpoint in &settings.replicas {
-        let contents = async { Connection::open(settings, endpoint).await?.contents().await };
+        let contents =
+            async { Connection::open(settings, endpoint).await?.contents(settings.converge).await };
         readings.push(Reading::of(&endpoint.node, contents).await);
     }
     readings

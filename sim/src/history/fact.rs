@@ -8,6 +8,7 @@ mod define;
 use super::effects::{Limit, Manner};
 use super::fields::{Down, Show, Stage};
 use super::replicas::{Entry, Risk, Version};
+use super::revisions::{Condition, Refusal};
 use super::transactions::{Isolation, ListStep};
 use super::wire::{Malformed, Wire};
 use super::{Digest, FailureKind, Id, NodeIndex, Then};
@@ -626,6 +627,82 @@ facts! {
         lease: u64,
         /// A revision by which its keys are gone.
         revision: u64
+    }
+    /// A client starts a request or a watch. If neither an answer nor a `return` follows, it has timed out.
+    Invoke = 223 "invoke" {
+        /// The request.
+        id: Id,
+        /// The replica that gets it.
+        replica: String,
+        /// The operation and its arguments, for people.
+        request: String
+    }
+    /// A request has failed, or has ended without another fact for its answer. A watch ends with this.
+    Return = 224 "return" {
+        /// The request.
+        id: Id,
+        /// The error, for people; empty if there was none.
+        error: String
+    }
+    /// The latest attempt of a request may only succeed if a condition holds. It then makes all its puts and deletions.
+    Require = 225 "require" {
+        /// The request.
+        id: Id,
+        /// The kind of condition.
+        condition: Condition,
+        /// Its key, if it has one.
+        key: String,
+        /// Its revision, version or lease, if it has one.
+        number: u64
+    }
+    /// A store has refused the latest attempt of a request, and says why.
+    Decline = 226 "decline" {
+        /// The request.
+        id: Id,
+        /// The replica that said so.
+        replica: String,
+        /// The reason.
+        reason: Refusal,
+        /// The revision at which a conflict was found; 0 if that is unknown.
+        revision: u64
+    }
+    /// A replica confirms a compaction, or cancels a watch because of one.
+    Compact = 227 "compact" {
+        /// The request or the watch.
+        id: Id,
+        /// The replica.
+        replica: String,
+        /// The oldest revision that is left.
+        revision: u64
+    }
+    /// An answer says how often a key had been overwritten since its creation.
+    Stat = 228 "stat" {
+        /// The request.
+        id: Id,
+        /// The key.
+        key: String,
+        /// The revision of its value.
+        revision: u64,
+        /// The count, which is 0 for a new key.
+        version: u64
+    }
+    /// A watch that fires once, as ZooKeeper's do, reports that a key has changed.
+    Notify = 229 "notify" {
+        /// The watch.
+        id: Id,
+        /// The replica that serves it.
+        replica: String,
+        /// The key.
+        key: String,
+        /// A revision by which that had happened.
+        revision: u64
+    }
+    /// A client has waited long enough for a lease or session to expire, so later reads must not find its keys.
+    Lapse = 230 "lapse" {
+        /// The lease.
+        lease: u64,
+        /// How long it has waited after the faults, in nanoseconds.
+        waited_ns: u64
     }
 
     /// A client begins a transaction. A retry is another transaction, with other elements.

@@ -3,10 +3,11 @@
 use super::Connection;
 use super::session::{Change, Session};
 use crate::mix::{self, operations};
-use crate::{Trouble, value};
-use sim::history::{Fact, Id, Version};
+use crate::{Trouble, revisions, value};
+use sim::history::Fact;
 use sim::node::record;
 use sim::rng::Stream;
+use sim::time::Instant;
 use std::time::Duration;
 
 operations! {
@@ -35,29 +36,6 @@ impl Connection {
         format!("{prefix}{}", rng.below(0..self.keys.min(KEYS_MOST)))
     }
 
-    /// Makes `changes` as request `id`, and records what came of it.
-    async fn commit(&mut self, id: Id, changes: &[Change<'_>], lease: u64) -> Result<Option<u64>, Trouble> {
-        let effect = |change: &Change<'_>| match *change {
-            Change::Create { key, .. } | Change::Set { key, .. } => (key.to_owned(), Some(id)),
-            Change::Delete { key, .. } => (key.to_owned(), None),
-        };
-        let effects = Vec::from_iter(changes.iter().map(effect));
-        let keys = |value| {
-            Vec::from_iter(effects.iter().filter(|it| it.1 == value).map(|it| it.0.as_str())).join(" ")
-        };
-        record(Fact::Propose { id, puts: keys(Some(id)), deletes: keys(None), lease });
-        let done = self.session.change(changes).await?;
-        match done {
-            Some(zxid) => self.applied(
-                id,
-                zxid,
-                effects.into_iter().map(|(key, value)| Version::new(key, value, zxid)).collect(),
-            ),
-            None => record(Fact::Abort { id, failed: false }),
-        }
-        Ok(done)
-    }
-
     async fn create_or_delete(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
         let (id, key) = (mix::next_id(), &self.any_key("x", rng));
         let value = &value::of(id, self.value_bytes);
@@ -82,7 +60,6 @@ impl Connection {
             .map(drop)
     }
 
-    /// Its keys are never deleted, so an equal version means an equal value.
     async fn compare_and_set(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
         let (id, key) = (mix::next_id(), &self.any_key("c", rng));
         let (value, (_, node)) = (&value::of(id, self.value_bytes), self.view(key, false).await?);
@@ -90,26 +67,33 @@ impl Connection {
             None => Change::Create { key, value, is_ephemeral: false },
             Some(node) => Change::Set { key, value, version: Some(node.version) },
         };
-        if let Some(zxid) = self.commit(id, &[change], 0).await? {
-            record(self.viewed(key, zxid - 1, Vec::from_iter(node.map(|node| self.version(key, &node)))));
-        }
-        Ok(())
+        self.commit(id, &[change], 0).await.map(drop)
     }
 
     /// A node must last as long as its session, and end with it.
     async fn ephemeral(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
-        let session = Session::open(&self.endpoint, SHORT_SESSION_MS).await?;
-        let (id, lease) = (mix::next_id(), session.id);
-        // The leader may have counted a part of the timeout already.
-        record(Fact::Lease { lease, lasts_ns: u64::try_from(session.timeout.as_nanos() / 2).unwrap_or(0) });
+        let (begun, opening) = (Instant::now(), mix::next_id());
+        self.invoke(opening, format!("open a session for {SHORT_SESSION_MS}ms"));
+        let session = revisions::noting(opening, Session::open(&self.endpoint, SHORT_SESSION_MS).await)?;
+        revisions::done(opening);
+        let (id, lease, length) = (mix::next_id(), session.id, session.timeout);
+        // Half of its time allows for clocks that differ.
+        let lasts = (length / 2).saturating_sub(begun.elapsed());
+        record(Fact::Lease { lease, lasts_ns: u64::try_from(lasts.as_nanos()).unwrap_or(0) });
         let mut owner = Self { session, endpoint: self.endpoint.clone(), ..*self };
         let (key, value) = (&format!("e{id}"), &value::of(id, self.value_bytes));
+        if !revisions::expect_expiry(key, lease, length) {
+            mix::skip("the expiry of sessions", &format!("ZooKeeper grants none below {length:?}"));
+        }
         owner.commit(id, &[Change::Create { key, value, is_ephemeral: true }], lease).await?;
         sim::time::sleep(rng.duration(Duration::ZERO..mix::WAITS_AT_MOST / 2)).await;
         self.view(key, false).await?;
         if rng.chance(0.7) {
+            let closing = mix::next_id();
+            self.invoke(closing, format!("close session {lease}"));
             record(Fact::Lease { lease, lasts_ns: 0 });
-            if let Some(revision) = owner.session.close().await? {
+            if let Some(revision) = revisions::noting(closing, owner.session.close().await)? {
+                revisions::done(closing);
                 record(Fact::Expire { lease, revision });
             }
         }
@@ -121,27 +105,21 @@ impl Connection {
         let (number, ports) = OBSERVER;
         let joining = format!("server.{number}={}:{ports}:observer", self.endpoint.node);
         let (joining, leaving) = if rng.chance(0.5) { (Some(&*joining), None) } else { (None, Some(number)) };
-        self.session.reconfigure(joining, leaving).await
+        let id = mix::next_id();
+        self.invoke(
+            id,
+            joining.map_or_else(|| format!("remove server {number}"), |server| format!("add {server}")),
+        );
+        revisions::noting(id, self.session.reconfigure(joining, leaving).await).map(|()| revisions::done(id))
     }
 
-    /// A client hears of a watched change before it can read the new data. So silence says that nothing has changed.
+    /// The session records whether the watch has fired by the second read.
     async fn watch(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
-        let (prefix, id) = (mix::one_of(rng, &["x", "c", "k"]), mix::next_id());
+        let prefix = mix::one_of(rng, &["x", "c", "k"]);
         let key = self.any_key(prefix, rng);
-        let (from, Some(_)) = self.view(&key, true).await? else { return Ok(()) };
-        // An earlier watch of this session may fire too, which only makes this one say nothing.
-        self.session.is_notified = false;
-        sim::time::sleep(rng.duration(Duration::ZERO..mix::WAITS_AT_MOST / 2)).await;
-        let (to, _) = self.view(&key, false).await?;
-        if !self.session.is_notified {
-            record(Fact::Watch {
-                id,
-                replica: self.endpoint.node.clone(),
-                keys: key,
-                from: from + 1,
-                to,
-                versions: Vec::new(),
-            });
+        if self.view(&key, true).await?.1.is_some() {
+            sim::time::sleep(rng.duration(Duration::ZERO..mix::WAITS_AT_MOST / 2)).await;
+            self.view(&key, false).await?;
         }
         Ok(())
     }

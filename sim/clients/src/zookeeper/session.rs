@@ -3,7 +3,11 @@
 use crate::binary::{Reader, Writer};
 use crate::settings::Endpoint;
 use crate::wire::Wire;
-use crate::{QUEUE, Trouble};
+use crate::{QUEUE, Trouble, mix};
+use sim::history::{Condition, Fact, Id};
+use sim::node::record;
+use std::collections::BTreeMap;
+use std::fmt;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
@@ -19,7 +23,9 @@ const CLOSE: i32 = -11;
 
 const NO_NODE: i32 = -101;
 /// A missing parent or node, another version, or a node that exists: the request had no effect.
-const CONFLICTS: [i32; 3] = [NO_NODE, -103, -110];
+const CONFLICTS: [(i32, &str); 3] = [(NO_NODE, "NoNode"), (-103, "BadVersion"), (-110, "NodeExists")];
+/// The results of a failed `multi` for the changes before and after the one that has failed.
+const NOT_AT_FAULT: [i32; 2] = [0, -2];
 /// The number of a message that reports a watched change.
 const NOTIFICATION: i32 = -1;
 const ANY_VERSION: i32 = -1;
@@ -32,7 +38,37 @@ pub(super) enum Change<'a> {
     Delete { key: &'a str, version: Option<i32> },
 }
 
+impl fmt::Display for Change<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (verb, version) = match *self {
+            Self::Create { is_ephemeral, .. } => {
+                (if is_ephemeral { "create ephemeral" } else { "create" }, None)
+            }
+            Self::Set { version, .. } => ("set", version),
+            Self::Delete { version, .. } => ("delete", version),
+        };
+        let version = version.map(|version| format!(" if it has version {version}")).unwrap_or_default();
+        write!(formatter, "{verb} {}{version}", self.key())
+    }
+}
+
 impl Change<'_> {
+    pub(super) fn key(&self) -> &str {
+        let (Self::Create { key, .. } | Self::Set { key, .. } | Self::Delete { key, .. }) = self;
+        key
+    }
+
+    /// What it requires of its node, with the number of that.
+    pub(super) fn condition(&self) -> (Condition, u64) {
+        match *self {
+            Self::Create { .. } => (Condition::Absent, 0),
+            Self::Set { version, .. } | Self::Delete { version, .. } => {
+                let version = version.and_then(|version| u64::try_from(version).ok());
+                version.map_or((Condition::Present, 0), |version| (Condition::Version, version))
+            }
+        }
+    }
+
     fn request(&self) -> (i32, Writer) {
         match *self {
             Self::Create { key, value, is_ephemeral } => {
@@ -61,6 +97,21 @@ pub(super) struct Node {
     pub(super) version: i32,
 }
 
+/// A request had no effect, since a node wasn't as it required.
+pub(super) struct Conflict {
+    /// The server's last transaction then.
+    pub(super) zxid: u64,
+    pub(super) error: &'static str,
+}
+
+/// A watch of one node, which fires once.
+#[derive(Debug)]
+struct Watch {
+    id: Id,
+    /// The first transaction that it hasn't been silent about; `None` once it has fired.
+    due: Option<u64>,
+}
+
 struct Reply {
     /// The last transaction that the server had applied.
     zxid: u64,
@@ -74,8 +125,11 @@ pub(super) struct Session {
     pub(super) id: u64,
     /// The timeout that the server has granted.
     pub(super) timeout: Duration,
-    /// Whether a watch has fired.
-    pub(super) is_notified: bool,
+    /// The latest transaction that a reply has named.
+    pub(super) seen: u64,
+    replica: String,
+    /// By key, its latest watch.
+    watches: BTreeMap<String, Watch>,
     requests: i32,
 }
 
@@ -96,6 +150,25 @@ fn trouble(error: i32) -> Trouble {
     }
 }
 
+/// The conflict of a reply with `zxid` and `error`.
+fn conflict(zxid: u64, error: i32) -> Result<Conflict, Trouble> {
+    let known = CONFLICTS.iter().find(|(code, _)| *code == error);
+    known.map(|(_, error)| Conflict { zxid, error }).ok_or_else(|| trouble(error))
+}
+
+/// The error in the `results` of a `multi`. If one change fails, all results are errors, whose kind is -1.
+fn error_of_multi(results: &mut Reader) -> io::Result<Option<i32>> {
+    while results.i32()? == -1 {
+        let _is_last = results.take(1)?;
+        let error = results.i32()?;
+        if !NOT_AT_FAULT.contains(&error) {
+            return Ok(Some(error));
+        }
+        results.i32()?;
+    }
+    Ok(None)
+}
+
 impl Session {
     pub(super) async fn open(endpoint: &Endpoint, timeout_ms: i32) -> Result<Self, Trouble> {
         let greet = async {
@@ -108,7 +181,9 @@ impl Session {
                 wire,
                 id,
                 timeout: Duration::from_millis(timeout_ms as u64),
-                is_notified: false,
+                seen: 0,
+                replica: endpoint.node.clone(),
+                watches: BTreeMap::new(),
                 requests: 0,
             })
         };
@@ -129,37 +204,70 @@ impl Session {
             bytes.extend(Writer::default().i32(self.requests).i32(kind).bytes(&body.0).frame());
         }
         self.wire.send(bytes).await?;
-        let mut replies = Vec::new();
+        let (mut replies, mut notices) = (Vec::new(), Vec::new());
         while replies.len() < count {
             let mut body = Reader::frame(&mut self.wire).await?;
             match (body.i32()?, body.position()?, body.i32()?) {
-                (NOTIFICATION, ..) => self.is_notified = true,
-                (_, zxid, error) => replies.push(Reply { zxid, error, body }),
+                (NOTIFICATION, ..) => {
+                    let (_kind, _state, path) = (body.i32()?, body.i32()?, body.text()?);
+                    notices.push(path.strip_prefix(&format!("/{QUEUE}/")).unwrap_or(&path).to_owned());
+                }
+                (_, zxid, error) => {
+                    self.seen = self.seen.max(zxid);
+                    // A notification names no transaction, but the next reply comes after it.
+                    notices.drain(..).filter(|_| zxid > 0).for_each(|key| self.fire(key, zxid));
+                    replies.push(Reply { zxid, error, body });
+                }
             }
         }
         Ok(replies)
     }
 
-    /// The reply to one request; `None` after a conflict.
-    async fn ask(&mut self, request: (i32, Writer)) -> Result<Option<Reply>, Trouble> {
-        let reply = self.ask_all(vec![request]).await.map_err(Trouble::unknown)?.swap_remove(0);
-        match reply.error {
-            0 => Ok(Some(reply)),
-            error if CONFLICTS.contains(&error) => Ok(None),
-            error => Err(trouble(error)),
+    fn fire(&mut self, key: String, revision: u64) {
+        let id = self.watches.get_mut(&key).map_or_else(mix::next_id, |watch| {
+            watch.due = None;
+            watch.id
+        });
+        record(Fact::Notify { id, replica: self.replica.clone(), key, revision });
+    }
+
+    /// Request `id` has watched `key` after transaction `zxid`. The server keeps one watch of a key for each session.
+    pub(super) fn begin_watch(&mut self, id: Id, key: &str, zxid: u64) {
+        if self.watches.get(key).is_none_or(|watch| watch.due.is_none()) {
+            self.watches.insert(key.to_owned(), Watch { id, due: Some(zxid + 1) });
+        }
+        self.record_silence(key, zxid);
+    }
+
+    /// A client hears of a watched change before it can read the new data. So unless the watch of `key` has fired, the key hasn't
+    /// changed up to transaction `to`, which a reply has named.
+    pub(super) fn record_silence(&mut self, key: &str, to: u64) {
+        if let Some(Watch { id, due: Some(due) }) = self.watches.get_mut(key) {
+            let (replica, keys, from) = (self.replica.clone(), key.to_owned(), *due);
+            record(Fact::Watch { id: *id, replica, keys, from, to, versions: Vec::new() });
+            *due = from.max(to + 1);
         }
     }
 
-    /// Makes all `changes` in one transaction, and returns its zxid; `None` after a conflict.
-    pub(super) async fn change(&mut self, changes: &[Change<'_>]) -> Result<Option<u64>, Trouble> {
+    /// The reply to one request.
+    async fn ask(&mut self, request: (i32, Writer)) -> Result<Result<Reply, Conflict>, Trouble> {
+        let reply = self.ask_all(vec![request]).await.map_err(Trouble::unknown)?.swap_remove(0);
+        if reply.error == 0 { Ok(Ok(reply)) } else { conflict(reply.zxid, reply.error).map(Err) }
+    }
+
+    /// Makes all `changes` in one transaction, and returns its zxid.
+    pub(super) async fn change(&mut self, changes: &[Change<'_>]) -> Result<Result<u64, Conflict>, Trouble> {
         if let [change] = changes {
             return Ok(self.ask(change.request()).await?.map(|reply| reply.zxid));
         }
         let add = |all: Writer, (kind, body): (i32, Writer)| all.i32(kind).i8(0).i32(-1).bytes(&body.0);
         let body = changes.iter().map(Change::request).fold(Writer::default(), add).i32(-1).i8(1).i32(-1);
-        let Some(mut reply) = self.ask((MULTI, body)).await? else { return Ok(None) };
-        // If one change fails, all results are errors, whose kind is -1.
-        Ok((reply.body.i32().map_err(Trouble::unknown)? != -1).then_some(reply.zxid))
+        let mut reply = match self.ask((MULTI, body)).await? {
+            Ok(reply) => reply,
+            Err(conflict) => return Ok(Err(conflict)),
+        };
+        let error = error_of_multi(&mut reply.body).map_err(Trouble::unknown)?;
+        error.map_or(Ok(Ok(reply.zxid)), |error| conflict(reply.zxid, error).map(Err))
     }
 
     /// The node of each key, with the server's last transaction at that moment. A node that exists can be `watched`.
@@ -185,7 +293,7 @@ impl Session {
 
     /// All keys.
     pub(super) async fn keys(&mut self) -> Result<Vec<String>, Trouble> {
-        let Some(mut reply) = self.ask((GET_CHILDREN, path("").i8(0))).await? else { return Ok(Vec::new()) };
+        let Ok(mut reply) = self.ask((GET_CHILDREN, path("").i8(0))).await? else { return Ok(Vec::new()) };
         reply.body.list(Reader::text).map_err(Trouble::unknown)
     }
 
@@ -211,6 +319,6 @@ impl Session {
 
     /// Ends the session, and returns the transaction that did so.
     pub(super) async fn close(&mut self) -> Result<Option<u64>, Trouble> {
-        Ok(self.ask((CLOSE, Writer::default())).await?.map(|reply| reply.zxid))
+        Ok(self.ask((CLOSE, Writer::default())).await?.ok().map(|reply| reply.zxid))
     }
 }
