@@ -121,7 +121,7 @@ fn in_job(script: &str) -> String {
     let start = r#"mkdir -p sources/.github/actions/hogwash project temp; echo 1 >sources/Cargo.toml
         export GITHUB_ACTION_PATH=$PWD/sources/.github/actions/hogwash RUNNER_TEMP=$PWD/temp TMPDIR=$PWD/temp HOME=$PWD
         export GITHUB_OUTPUT=$PWD/output GITHUB_PATH=$PWD/path GITHUB_STEP_SUMMARY=$PWD/summary REFERENCE=main REPOSITORY=a/b
-        gh() { return 1; }; cargo() { echo "version $(cat Cargo.toml): ${*:1:6}"; mkdir -p "${!#}"; }; export -f gh cargo
+        gh() { return 1; }; cargo() { echo "version $(cat Cargo.toml): ${*:1:4}"; mkdir -p "${!#}"; }; export -f gh cargo
         cd project"#;
     let mut command = Command::new("bash");
     command.args(["-ec", &format!("{start}\n{script}")]).current_dir(&folder);
