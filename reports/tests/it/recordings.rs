@@ -7,6 +7,7 @@ mod formats;
 mod lasting;
 mod past;
 mod piles;
+mod pipelines;
 mod severities;
 mod unseen;
 

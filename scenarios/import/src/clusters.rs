@@ -27,7 +27,8 @@ pub(super) fn recognize(container: &mut Container) {
     container.product = Instance::clustered(config).filter(|_| is_open).map(|instance| instance.product);
 }
 
-/// Lets those products count as unknown if an application runs beside them, unless their cluster is to be tested.
+/// Lets those products count as unknown if an application runs beside them, unless their cluster is to be tested. The application's
+/// brokers stay if they can run, with the servers that they name.
 pub(super) fn forget_beside_application(
     services: &mut [Service],
     profiles: &[String],
@@ -39,7 +40,18 @@ pub(super) fn forget_beside_application(
         service.may_serve_http() && runs(service) || service.recipe.is_some() || service.broken.is_some()
     };
     if !arguments.tests_cluster && (arguments.change.is_some() || services.iter().any(is_application)) {
-        services.iter_mut().for_each(|service| service.product = None);
+        let can_run =
+            |server: &Server| services[server.index].is_shipped() || server.instance.missing().is_none();
+        let servers = Vec::from_iter(services.iter().enumerate().filter_map(Server::of).filter(can_run));
+        let brokers =
+            Vec::from_iter(servers.iter().filter(|server| server.instance.product.kind == Kind::Broker));
+        let is_needed = |server: &&Server| {
+            brokers.iter().any(|broker| broker.index == server.index || broker.names(server))
+        };
+        let kept = BTreeSet::from_iter(servers.iter().filter(is_needed).map(|server| server.index));
+        for (_, service) in services.iter_mut().enumerate().filter(|(index, _)| !kept.contains(index)) {
+            service.product = None;
+        }
     }
 }
 

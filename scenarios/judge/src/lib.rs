@@ -71,6 +71,12 @@ pub fn has_recording(plan: &Plan) -> bool {
     !setting(plan, settings::TRAFFIC).is_empty() || host::is_archive(file) || scripts::are_named_by(file)
 }
 
+/// Whether the recording of `plan` has only `# @run` lines, which need no web server.
+pub fn has_only_commands(plan: &Plan) -> bool {
+    setting(plan, settings::TRAFFIC).is_empty()
+        && scripts::have_only_commands(setting(plan, settings::DESCRIPTION))
+}
+
 /// The Hurl files of `plan` and their uploads; none if one can't be used.
 pub fn recording_files(plan: &Plan) -> Vec<std::path::PathBuf> {
     scripts::read(setting(plan, settings::DESCRIPTION))

@@ -79,6 +79,8 @@ pub(crate) fn work_done() -> u64 {
 pub(crate) struct Application {
     pub(crate) deployment: Arc<Deployment>,
     pub(crate) front: Front,
+    /// The role that stands for the application if nothing in it serves HTTP.
+    portless: Option<String>,
     pub(crate) wire: Rc<RefCell<Wire>>,
     logs: Rc<RefCell<jobs::Logs>>,
     /// Taken out while they are used.
@@ -126,6 +128,7 @@ impl Application {
         let (stores, store_roles, exempt, lasting_keys, poll) = Default::default();
         Self {
             front: Front::new(&deployment),
+            portless: crate::settings::portless_target(&deployment).map(str::to_owned),
             deployment,
             logs: jobs::Logs::watch(wire.clone()),
             wire,

@@ -124,6 +124,10 @@ pub(crate) fn kind(node: NodeIndex) -> Option<Kind> {
     ALL.with_borrow(|all| Some(all.states.get(&node)?.0))
 }
 
+pub(crate) fn is_store(node: NodeIndex) -> bool {
+    kind(node) == Some(Kind::Store)
+}
+
 /// The nodes that have had a program.
 pub(crate) fn nodes() -> Vec<NodeIndex> {
     ALL.with_borrow(|all| all.states.keys().copied().collect())

@@ -103,6 +103,13 @@ pub(crate) fn read(setting: &str) -> Result<Vec<Script>, String> {
     paths.iter().map(|path| read_one(path, (paths.len() > 1).then(|| name(path)))).collect()
 }
 
+/// Whether `setting` names Hurl files that have commands, and no request.
+pub(crate) fn have_only_commands(setting: &str) -> bool {
+    let scripts = are_named_by(setting).then(|| read(setting).ok()).flatten().unwrap_or_default();
+    let mut entries = scripts.iter().flat_map(|script| &script.entries).peekable();
+    entries.peek().is_some() && entries.all(Entry::is_command)
+}
+
 fn read_one(file: &Path, name: Option<String>) -> Result<Script, String> {
     let (path, files) = (file.to_string_lossy(), RefCell::new(vec![file.to_owned()]));
     let upload = |name: &str| {

@@ -104,6 +104,19 @@ pub(crate) fn scripts(deployment: &Deployment) -> Result<Vec<Script>, String> {
     scripts::read(deployment.setting(DESCRIPTION))
 }
 
+/// The role of `workload.target`, if it has no port, and the recording needs none.
+pub(crate) fn portless_target(deployment: &Deployment) -> Option<&str> {
+    let target = deployment.setting("workload.target");
+    let has_port = !matches!(deployment.setting("workload.port"), "" | "0")
+        || deployment
+            .program(target, "ready")
+            .is_some_and(|ready| ready.parse::<u16>().is_ok_and(|port| port > 0));
+    let is_role = deployment.of_role(target).next().is_some();
+    let is_script = || matches!(source(deployment), Source::Script);
+    (is_role && !has_port && is_script() && scripts::have_only_commands(deployment.setting(DESCRIPTION)))
+        .then_some(target)
+}
+
 /// The longest period that a `# @timer` of those names.
 pub(crate) fn longest_timer(deployment: &Deployment) -> Duration {
     let scripts = matches!(source(deployment), Source::Script).then(|| scripts(deployment).ok()).flatten();

@@ -96,7 +96,7 @@ pub fn experiments(start: &Start) -> Vec<Question> {
 
 /// Whether the system may have aimed questions, which only its run without faults tells.
 pub fn may_aim(plan: &Plan) -> bool {
-    Workload::of(&plan.settings).is_application()
+    Workload::of(&plan.settings).is_application() || judge::has_only_commands(plan)
 }
 
 /// The questions as far as they are known without a run: their links are guessed from settings.
@@ -104,7 +104,8 @@ pub fn guessed(plan: &Plan) -> Vec<Question> {
     let roles = roles::serving(plan, &BTreeSet::new());
     let mut links = roles::guessed_links(&roles);
     // The replicas of a store most likely talk to each other.
-    let is_asked = |role: &Role| !may_aim(plan) && stores::entrances(plan).contains(&role.name);
+    let has_application = Workload::of(&plan.settings).is_application();
+    let is_asked = |role: &Role| !has_application && stores::entrances(plan).contains(&role.name);
     let stores = roles
         .iter()
         .filter(|role| role.nodes.len() > 1 && !role.is_cache && (role.is_store() || is_asked(role)));

@@ -33,6 +33,26 @@ pub(crate) fn has_app_users(plan: &Plan) -> bool {
     Workload::of(&plan.settings).work == Work::Recording
 }
 
+/// Lets a program stand for the application if clients use a store or broker, and the recording has only commands. That store
+/// then is one of those beside it.
+pub(crate) fn leave_to_commands(plan: &mut Plan) {
+    let workload = Workload::of(&plan.settings);
+    if workload.is_http || !judge::has_only_commands(plan) {
+        return;
+    }
+    let mut all = sim::description::System::of(plan).roles.into_iter();
+    let application = all.find(|role| role.is_server() && role.product.is_none() && !role.is_outside);
+    let Some(application) = application else { return };
+    let targets = entrances(plan);
+    let used =
+        roles::all(plan).into_iter().filter(|role| workload.has_users() && targets.contains(&role.name));
+    let urls = used.filter_map(|role| role.instance?.url(&role.name));
+    let beside = Vec::from_iter(urls.chain([setting(plan, BESIDE).to_owned()])).join(" ");
+    plan.settings.insert(BESIDE.to_owned(), beside.trim().to_owned());
+    plan.settings.insert("workload.target".to_owned(), application.name);
+    plan.settings.retain(|name, _| !["workload.port", "workload.storage"].contains(&name.as_str()));
+}
+
 /// The index of the store that the request `id` goes to.
 pub(crate) fn of_request(stores: &[Store], id: Id) -> usize {
     id.client() as usize % stores.len()

@@ -40,13 +40,8 @@ pub(crate) const TIMEOUT: (&str, &str) = ("workload.timeout", "2s");
 pub(crate) const OTHER_PORTS: &str = "workload.other-ports";
 /// What built-in clients do unless the scenario says otherwise: users see each error, no loss stays unseen, and requests that
 /// wait don't hold back the next ones.
-const CLIENTS: [(&str, &str); 5] = [
-    ("workload.retries", "0"),
-    ("workload.order", "in-turn"),
-    ("workload.keys", "20"),
-    ("workload.pool", "64"),
-    TIMEOUT,
-];
+const CLIENTS: [(&str, &str); 3] = [("workload.retries", "0"), ("workload.pool", "64"), TIMEOUT];
+const OF_KEYS: [(&str, &str); 2] = [("workload.order", "in-turn"), ("workload.keys", "20")];
 /// Number of a violation's events in the evidence.
 const EVIDENCE_MOST: usize = 3;
 /// Laws about what the table shows in other ways, or about promises that few systems make.
@@ -102,7 +97,8 @@ pub fn prepared(mut plan: Plan) -> Plan {
     plan.workload.steps.clear();
     let workload = Workload::of(&plan.settings);
     if workload.has_users() {
-        for (key, value) in CLIENTS {
+        let of_keys = OF_KEYS.into_iter().filter(|_| workload.work != Work::Messages);
+        for (key, value) in CLIENTS.into_iter().chain(of_keys) {
             plan.settings.entry(key.to_owned()).or_insert_with(|| value.to_owned());
         }
     }
@@ -148,6 +144,7 @@ impl System<'_> {
     pub(crate) fn plan_for_judge(&self) -> Plan {
         let mut plan = crate::costs::without(&self.plan);
         plan.settings.remove(OTHER_PORTS);
+        stores::leave_to_commands(&mut plan);
         plan
     }
 

@@ -5,7 +5,7 @@ pub(crate) use judge::programs::{hear, launch, may_surge, stop};
 pub(crate) use judge::{change, client, learning};
 
 use crate::effects::CHANGE;
-use crate::known_products::Product;
+use crate::known_products::{self, Instance, Product};
 use crate::rehearsal::is_rehearsed;
 use crate::{End, Refusal, lessons};
 use judge::change::Kind;
@@ -32,6 +32,9 @@ pub(crate) fn rehearsed(deployment: &Deployment) -> Option<serde_json::Result<ch
 pub(crate) fn start(process: &Process, is_job: bool) {
     let key = |key: &str| process.deployment.program(&process.node.role, key).unwrap_or_default();
     let product = Product::of_role(key).or_else(|| Product::of_program(key(RUN).split(' ').next()?));
+    let clustered = || Some(Instance::clustered_in_role(key)?.product);
+    let product =
+        product.or_else(|| clustered().filter(|product| product.kind == known_products::Kind::Broker));
     judge::programs::start(match product {
         _ if is_job => Kind::Job,
         Some(product) if product.kind.holds_data() => Kind::Store,

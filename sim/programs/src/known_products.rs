@@ -143,7 +143,7 @@ pub(crate) struct Passwords {
 pub struct Product {
     /// Its names, and what it is to a system.
     pub row: &'static description::Product,
-    /// Whether it counts only where a cluster is tested, so that the survey of an application doesn't depend on whether the host has it.
+    /// Whether it counts only where a cluster is tested, or as an application's broker that this host can run.
     is_only_in_clusters: bool,
     /// The seconds within which it usually serves.
     pub start_seconds: u64,

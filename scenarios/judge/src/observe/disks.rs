@@ -23,7 +23,12 @@ pub(super) fn watch(wire: &Rc<RefCell<Wire>>, deployment: &Deployment) {
     let roles = nodes.iter().map(|node| wire.borrow().nodes[node.0 as usize].role.clone()).collect();
     wire.borrow().local.borrow_mut().roles = roles;
     let heard = wire.clone();
-    linux::files::watch(nodes, Box::new(move |touch| heard.borrow_mut().touch(touch)));
+    // No URL names a broker that hogwash's own clients don't use.
+    let is_in_store = || sim::control::current().is_some_and(crate::programs::is_store);
+    linux::files::watch(
+        nodes,
+        Box::new(move |touch| if is_in_store() { None } else { heard.borrow_mut().touch(touch) }),
+    );
 }
 
 impl Application {

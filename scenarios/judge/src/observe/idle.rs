@@ -46,10 +46,19 @@ impl Application {
         })
     }
 
-    /// Waits until it serves, for `within` at most. Returns the status of `GET /`.
+    /// Waits until it serves, for `within` at most. Returns the status of `GET /`, or 200 without a web server.
     pub(crate) async fn until_up(&self, within: Duration) -> Result<u16, String> {
         let home = HttpRequest { method: "GET".to_owned(), target: "/".to_owned(), ..HttpRequest::default() };
         let end = now() + within;
+        if let Some(role) = &self.portless {
+            while !self.nodes(role).into_iter().any(crate::programs::is_up) {
+                if now() > end {
+                    return Err(format!("{role} doesn't run"));
+                }
+                sleep(RETRY).await;
+            }
+            return Ok(200);
+        }
         loop {
             let why = match self.front.ask(&home, HOME_MAX).await {
                 // A proxy says these while nothing is behind it.

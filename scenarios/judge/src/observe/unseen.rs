@@ -13,6 +13,7 @@ const CHANGING: [&str; 9] =
 const NO_LOGIN: &str = "hogwash can't log in there";
 const NO_TABLE: &str = "it is no table that hogwash reads";
 const NO_ROW: &str = "hogwash reads only objects and documents";
+const NO_BUCKET: &str = "hogwash reads no bucket of JetStream";
 const TRUNCATED: &str = "it has over 50 000 rows, and no trigger sees `TRUNCATE`";
 
 /// A part of an outcome that is unknown.
@@ -76,14 +77,18 @@ impl Application {
         let servers = Vec::from_iter(services::beside(&self.deployment));
         // Servers replicate in protocols of their own.
         let calls = wire.undecoded.iter().filter(|(from, to, _)| {
-            !caches.contains(to.as_str()) && servers.iter().all(|(_, role, _)| role != from)
+            let is_store = self.nodes(from).into_iter().any(crate::programs::is_store);
+            !caches.contains(to.as_str()) && !is_store && servers.iter().all(|(_, role, _)| role != from)
         });
         let mut unseen =
             BTreeSet::from_iter(calls.cloned().map(|(from, to, why)| Unseen::Calls { from, to, why }));
         let writes = wire.steps.iter().filter(|step| step.is_lasting && !caches.contains(step.to.as_str()));
         let (read, unread): (Vec<_>, Vec<_>) = writes.partition(|step| self.store_roles.contains(&step.to));
         unseen.extend(unseen_rows(read.into_iter().filter(|step| step.kind == Kind::Sql), &before, after));
-        for Step { to, kind, objects, .. } in unread {
+        for Step { to, kind, objects, words, .. } in unread {
+            if *kind == Kind::Message && words.starts_with("put ") {
+                unseen.extend(objects.iter().map(|object| Unseen::write(to, object, NO_BUCKET)));
+            }
             let is_redis = servers.iter().any(|(scheme, role, _)| *scheme == "redis" && role == to);
             // A pool of connections passes its calls on.
             if (*kind == Kind::Sql || is_redis) && wire.pairs.iter().all(|(from, _)| from != to) {

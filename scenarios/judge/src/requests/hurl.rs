@@ -115,6 +115,11 @@ impl Body {
 }
 
 impl Entry {
+    /// Whether it is a `# @run`.
+    pub(crate) fn is_command(&self) -> bool {
+        self.method == super::RUN
+    }
+
     /// Those of its request.
     fn templates(&self) -> Vec<&Template> {
         let pairs = [&self.headers, &self.query, &self.cookies].into_iter().flatten().chain(&self.login);

@@ -28,12 +28,13 @@ type Planning = fn(&Plan) -> Plan;
 type Listener<'a> = &'a (dyn Fn(&str, &str) + Sync);
 
 impl System<'_> {
-    /// Whether users send HTTP, and the scenario doesn't say which requests.
+    /// Whether users send HTTP, and the scenario doesn't say which requests; or whether a recording needs no HTTP.
     pub fn may_record(&self) -> bool {
         let is_by_hand =
             ["workload.http-create", "workload.pages"].iter().any(|key| !setting(&self.plan, key).is_empty());
         stores::has_app_users(&self.plan)
             || Workload::of(&self.plan.settings).work == Work::Pages && !is_by_hand
+            || judge::has_only_commands(&self.plan)
     }
 
     /// What the recording shows, which becomes part of the plan. `None` without one, or if the system doesn't serve, for which a

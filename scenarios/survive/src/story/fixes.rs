@@ -1,5 +1,6 @@
 //! The usual fix for each kind of bug.
 
+use decode::QueueCommand;
 use invariants::effects::Damage;
 use invariants::outcomes::{Change, Circumstance, Comparison, Delivery, Disturbance, FILES, Part};
 use judge::timeline::{Call, Event};
@@ -25,6 +26,7 @@ pub(super) fn usual(
     let is_lost_by_sqlite = |call: &Call| {
         call.write.access.is_some() && parts.iter().any(|part| part.name().starts_with(&call.to))
     };
+    let of_consumer = (damage == Damage::Lost).then(|| of_consumer(events)).flatten();
     match (damage, &comparison.disturbance) {
         (_, Disturbance::Circumstance { what: Circumstance::Lag(_), .. }) => {
             "read what was just written from the primary, pass the values on with the job, or wait until the replica has that commit"
@@ -32,6 +34,7 @@ pub(super) fn usual(
         (Damage::HalfDone | Damage::Lost, _) if super::steps::is_overtaken(events) => {
             "a job has overtaken its request: queue it only after these writes, or check its state and write in one atomic step"
         }
+        _ if of_consumer.is_some() => of_consumer.unwrap_or_default(),
         (Damage::Race, Disturbance::Circumstance { what: Circumstance::Callback(delivery), .. }) => {
             match delivery {
                 Delivery::Early => {
@@ -78,7 +81,63 @@ pub(super) fn usual(
         (Damage::Fails, Disturbance::Circumstance { what: Circumstance::Burst, .. }) => {
             "hold at most one pooled connection for each request, and none during a call to another service"
         }
-        (damage, _) => general(damage),
+        (damage, _) => of_operation(&comparison.operation, damage),
+    }
+}
+
+/// The fix for a loss, if the fault has hit a program after it took a message. It depends on how that was taken.
+fn of_consumer(events: &[Event]) -> Option<&'static str> {
+    const TAKES: [&str; 7] = ["deliver", "get", "XREADGROUP", "XREAD", "XAUTOCLAIM", "XCLAIM", "message"];
+    fn action(call: &Call) -> &str {
+        call.words.split(' ').next().unwrap_or_default()
+    }
+    let calls = Vec::from_iter(events.iter().flat_map(|event| &event.call));
+    let held = calls.iter().position(|call| call.is_held)?;
+    let is_own = |call: &&&Call| call.from == calls[held].from;
+    let is_take = |call: &&&Call| {
+        TAKES.contains(&action(call))
+            || QueueCommand::named(action(call)).is_some_and(|one| one != QueueCommand::Push)
+    };
+    let take = calls[..=held].iter().filter(is_own).find(is_take)?;
+    let is_acknowledged =
+        calls.iter().filter(is_own).any(|call| ["ack", "XACK", "LREM"].contains(&action(call)));
+    Some(match action(take) {
+        _ if take.library.is_some() => {
+            "let the queue keep a job until it is done, and give the jobs of a dead worker to another (late acknowledgement)"
+        }
+        _ if is_acknowledged => {
+            "acknowledge a message, or commit its offset, only after its effect is committed, and never after an error"
+        }
+        "XREADGROUP" | "XAUTOCLAIM" | "XCLAIM" => {
+            "read the pending entries again after a start and after an error (XREADGROUP with the ID 0, or XAUTOCLAIM), and use no NOACK"
+        }
+        "XREAD" | "message" => {
+            "read a stream with a consumer group, and send XACK after the effect is committed"
+        }
+        "deliver" | "get" => {
+            "use a durable queue, stream or group without automatic acknowledgements, and acknowledge a message after its effect is committed"
+        }
+        pop if pop.ends_with("POP") => {
+            "move each job to a list of its worker (BLMOVE), remove it there when it is done, and put back what is left after a crash"
+        }
+        _ => "put back the jobs that are left in a worker's own list after a crash or an error",
+    })
+}
+
+/// The fix if only the operation is known. A command has no status to answer with.
+pub(super) fn of_operation(operation: &str, damage: Damage) -> &'static str {
+    match damage {
+        _ if !operation.starts_with("RUN ") => general(damage),
+        Damage::Lost => {
+            "end with success only after the write or the message is confirmed and durable, and acknowledge a message only after its effect"
+        }
+        Damage::RefusedButDone => {
+            "make the command safe to run again, since it may fail after its work is done"
+        }
+        Damage::Crash | Damage::Spin | Damage::Blocked | Damage::EndlessRetry => {
+            "catch the error of each message or job, set it aside after a few attempts (a dead-letter queue), and go on with the next"
+        }
+        _ => general(damage),
     }
 }
 
@@ -176,6 +235,32 @@ fn of_race(comparison: &Comparison, parts: &[&Part], events: &[Event]) -> &'stat
         }
         (true, false) => {
             "lock the row when it is read (SELECT … FOR UPDATE, in one transaction), or check and change it in one UPDATE that sets only what changes"
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_fix_for_a_consumer_fits_how_it_takes_its_messages() {
+        for (calls, fix) in [
+            ("web XADD,worker XREADGROUP,worker COMMIT held", "pending entries"),
+            ("web publish,worker deliver,worker ack,worker COMMIT held", "only after its effect"),
+            ("web publish,worker deliver held", "without automatic acknowledgements"),
+            ("web LPUSH,worker BRPOP held", "BLMOVE"),
+            ("web LPUSH,worker BLMOVE held", "own list"),
+            ("web publish held,worker deliver", "none"),
+            ("web LPUSH,worker BRPOP,web COMMIT held", "none"),
+        ] {
+            let event = |line: &str| {
+                let (from, words) = line.split_once(' ').unwrap();
+                let (from, words, is_held) = (from.to_owned(), words.to_owned(), line.ends_with("held"));
+                Event { call: Some(Call { from, words, is_held, ..Call::default() }), ..Event::default() }
+            };
+            let found = of_consumer(&Vec::from_iter(calls.split(',').map(event))).unwrap_or("none");
+            assert!(found.contains(fix), "{calls}: {found}");
         }
     }
 }

@@ -183,7 +183,7 @@ pub(super) fn story(comparison: &Comparison, verdict: &Verdict, trail: &Trail, q
         (_, Damage::Fails) => {
             "refuse such a request with status 400 before anything is stored, and release connections and locks after an error"
         }
-        (_, damage) => fixes::general(damage),
+        (_, damage) => fixes::of_operation(&comparison.operation, damage),
     };
     let mut remove = Vec::from_iter(trail.left.iter().take(LEFT_MAX).map(removal));
     remove.extend((trail.left.len() > LEFT_MAX).then(|| format!("and {} more", trail.left.len() - LEFT_MAX)));

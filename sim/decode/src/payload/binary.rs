@@ -55,6 +55,53 @@ pub(super) fn opens_with_avro_uuid(bytes: &[u8]) -> bool {
     bytes.len() >= 37 && bytes[0] == b'H' && [9, 14, 19, 24].iter().all(|at| bytes[*at] == b'-')
 }
 
+/// One value of Avro, and the likeliest reading of what follows it.
+#[derive(Clone, Copy, Default)]
+struct Reading {
+    /// What all that takes to describe.
+    bits: usize,
+    end: usize,
+    /// Where its text begins, unless it is a number.
+    text: Option<usize>,
+}
+
+/// Avro has no tags, so each offset has several readings: a text after its length, or a number. The likeliest is the one
+/// that takes the fewest bits, where the usual characters of IDs are cheap.
+fn readings(bytes: &[u8]) -> Vec<Reading> {
+    const NO_TEXT: usize = 1 << 20;
+    let of_char = |byte: u8| match byte {
+        b'0'..=b'9' | b'a'..=b'f' | b'-' => 4,
+        b'g'..=b'z' | b' ' => 5,
+        b'A'..=b'Z' => 6,
+        _ if is_textual(byte) => 7,
+        _ => NO_TEXT,
+    };
+    // The bits of the characters before each offset.
+    let mut sums = vec![0_usize];
+    for chunk in bytes.utf8_chunks() {
+        for bits in chunk.valid().bytes().map(of_char).chain(chunk.invalid().iter().map(|_| NO_TEXT)) {
+            sums.push(sums[sums.len() - 1] + bits);
+        }
+    }
+    let mut best = vec![Reading::default(); bytes.len() + 1];
+    for at in (0..bytes.len()).rev() {
+        let mut rest = Fields(&bytes[at..]);
+        let number = rest.zigzag().ok();
+        let start = bytes.len() - rest.0.len();
+        let length = number.and_then(|number| usize::try_from(number).ok());
+        let reading = |bits: usize, end: usize, text| Reading { bits: bits + best[end].bits, end, text };
+        let text = length.filter(|length| (2..=bytes.len() - start).contains(length)).map(|length| {
+            let own = if opens_with_avro_uuid(&bytes[at..]) { 0 } else { sums[start + length] - sums[start] };
+            reading(8 * (start - at) + 4 + own, start + length, Some(start))
+        });
+        // A single byte is skipped where a fraction ends.
+        let all =
+            [text, number.map(|_| reading(8 * (start - at), start, None)), Some(reading(8, at + 1, None))];
+        best[at] = all.into_iter().flatten().min_by_key(|reading| reading.bits).unwrap_or_default();
+    }
+    best
+}
+
 impl Found {
     pub(super) fn protobuf(&mut self, path: &str, bytes: &[u8], depth: usize) {
         let mut rest = Fields(bytes);
@@ -73,30 +120,12 @@ impl Found {
         }
     }
 
-    /// Avro has no tags, so this takes the reading with the fewest values: texts after their lengths, and numbers.
     pub(super) fn avro(&mut self, path: &str, bytes: &[u8], depth: usize) {
         let bytes = &bytes[..bytes.len().min(MAX_SEARCHED)];
-        // From each offset: the count of values, where the first ends, and where its text begins if it has one.
-        let (mut best, mut textual) =
-            (vec![(0_usize, 0_usize, None); bytes.len() + 1], vec![0_usize; bytes.len() + 1]);
-        for at in (0..bytes.len()).rev() {
-            textual[at] = if is_textual(bytes[at]) { textual[at + 1] + 1 } else { 0 };
-            let mut rest = Fields(&bytes[at..]);
-            let (number, start) = (rest.zigzag().ok(), bytes.len() - rest.0.len());
-            let length = number.and_then(|number| usize::try_from(number).ok());
-            let text = length.filter(|length| (2..=textual[start]).contains(length));
-            // A single byte is skipped where a fraction ends.
-            let readings = [
-                text.map(|length| (start + length, Some(start))),
-                number.map(|_| (start, None)),
-                Some((at + 1, None)),
-            ];
-            let costs = readings.into_iter().flatten().map(|(end, text)| (best[end].0 + 1, end, text));
-            best[at] = costs.min_by_key(|(cost, ..)| *cost).unwrap_or_default();
-        }
+        let best = readings(bytes);
         let (mut at, mut texts, mut numbers) = (0, 0, 0);
         while at < bytes.len() && !self.is_full() {
-            let (_, end, start) = best[at];
+            let Reading { end, text: start, .. } = best[at];
             if let Some(text) = start.and_then(|start| text_of(&bytes[start..end])) {
                 (texts, numbers) = (texts + 1, 0);
                 self.text(&below(path, &format!("text {texts}")), text, depth);

@@ -70,4 +70,10 @@ proptest! {
             values(&Content { key: Some(noise.clone()), headers: Vec::new(), payload });
         }
     }
+
+    #[test]
+    fn an_id_in_avro_is_found_beside_any_numbers(id in "[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", before in vec(0..128_u8, 0..3), after: f64) {
+        let found = of_payload(&[b"\0\0\0\0\x07", &before, b"H", id.as_bytes(), &after.to_le_bytes(), b"\x06tea"]);
+        prop_assert!(found.split(['|', '=']).any(|value| value == id), "{}", found);
+    }
 }

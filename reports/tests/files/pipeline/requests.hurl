@@ -1,0 +1,1 @@
+# @run worker: python3 -S /app/orders.py send tea
