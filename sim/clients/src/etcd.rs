@@ -18,6 +18,7 @@ use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
 use sim::history::{Fact, Id, Refusal, Version};
 use sim::node::record;
+use sim::time::Instant;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -50,6 +51,8 @@ struct Known {
     changed: BTreeMap<String, u64>,
     /// The watches that lack a change, with the number of faults that had ended at their latest report.
     behind: BTreeMap<Id, u64>,
+    /// By member, until when its long watch lasts.
+    watched: BTreeMap<String, Instant>,
 }
 
 thread_local! {

@@ -16,7 +16,7 @@ use sim::time::{Instant, sleep, timeout};
 use std::io;
 use std::time::Duration;
 
-/// A few watches last this long, so that faults begin and end within them.
+/// Each member has one watch of all keys that lasts this long, so that every fault meets one that has reported changes.
 const LONG: Duration = Duration::from_secs(15);
 /// A watch that lacks a change asks its member this often whether that has it, and gives up the second time that it does.
 const PROBE_AFTER: Duration = Duration::from_secs(6);
@@ -173,16 +173,25 @@ impl Connection {
         let old = past(rng).max(known(|it| it.newest).saturating_sub(200));
         let starts = [0, old, old, known(|it| it.newest) + rng.below(1..10)];
         let (from, length) = (one_of(rng, &starts), Duration::from_millis(one_of(rng, &[150, 400, 1_500])));
-        let (id, length) = (mix::next_id(), if rng.chance(0.05) { LONG } else { length });
+        let (id, now) = (mix::next_id(), Instant::now());
+        let is_long = known(|it| it.watched.get(&self.endpoint.node).is_none_or(|until| *until <= now));
+        let (keys, from, length) = if is_long { ("*", 0, LONG) } else { (&**keys, from, length) };
         record(start(id, self, keys, from, asks_for_progress));
         let opened = Watch::open(id, self, keys, from, asks_for_progress).await;
         let (mut watch, settings) =
             (revisions::noting(id, opened.map_err(Trouble::unknown))?, self.settings.clone());
+        if is_long {
+            known(|it| it.watched.insert(self.endpoint.node.clone(), now + LONG));
+        }
         sim::task::spawn(async move {
             if revisions::noting(id, watch.run(length, &settings).await).is_ok() {
                 revisions::done(id);
             }
             known(|it| it.behind.remove(&id));
+            // A restart may have ended it early.
+            if is_long && now.elapsed() < LONG {
+                known(|it| it.watched.remove(&watch.endpoint.node));
+            }
         });
         Ok(())
     }
