@@ -11,6 +11,7 @@ mod released;
 pub use crate::damage::Damage;
 pub use breach::{Breach, Total, signed};
 pub use judge::Judge;
+pub(crate) use judge::damage_of_count;
 
 use crate::outcomes::Comparison;
 use crate::verdict::Violations;

@@ -9,6 +9,7 @@ pub mod jobs;
 pub mod leaks;
 pub mod leases;
 mod log;
+pub mod messages;
 pub mod order;
 pub mod outages;
 pub mod processes;

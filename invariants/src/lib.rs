@@ -84,8 +84,8 @@ mod watch;
 
 pub use bounds::{Bound, Keepers};
 pub use general::{
-    agreement, checks, delivery, errors, isolation, jobs, leaks, leases, order, outages, processes, reads,
-    recovers, rest, service, store, updates,
+    agreement, checks, delivery, errors, isolation, jobs, leaks, leases, messages, order, outages, processes,
+    reads, recovers, rest, service, store, updates,
 };
 pub use image_service::{access, archive, config, economy, ledger, resize, rollbacks, rollout};
 pub use opt_in::{leaders, linearizable, retries};
@@ -181,4 +181,5 @@ pub const LAWS: &[Law] = &[
     checks::LAW,
     isolation::LAW,
     effects::LAW,
+    messages::LAW,
 ];

@@ -19,6 +19,7 @@ pub(crate) mod logs;
 pub(crate) mod loss;
 pub(crate) mod lost;
 pub mod measures;
+pub(crate) mod messages;
 pub(crate) mod moment;
 pub(crate) mod pace;
 pub mod past;

@@ -26,6 +26,8 @@ pub(crate) struct Obstacles {
     status: Option<u32>,
     /// The first line that should have been a fact.
     invalid: Option<String>,
+    /// Why the first of the team's own messages can't be followed.
+    unfollowed: Option<String>,
     /// Whether a write was confirmed.
     pub(crate) written: bool,
 }
@@ -47,6 +49,10 @@ impl Obstacles {
                 self.awaited.entry((program.clone(), *port)).or_default().insert(event.node);
             }
             Fact::Ready { program, port } => drop(self.awaited.remove(&(program.clone(), *port))),
+            Fact::Unfollowed { topic, reason } if self.unfollowed.is_none() => {
+                let topic = if topic.is_empty() { String::new() } else { format!("{topic} is not judged: ") };
+                self.unfollowed = Some(format!("{topic}{reason}"));
+            }
             Fact::Found { .. } => self.found = true,
             Fact::Exit { cause: Down::Returned } if !self.ended.contains(&event.node) => {
                 self.ended.push(event.node)
@@ -75,6 +81,9 @@ impl Obstacles {
         }
         if let Some(failed) = self.ended.iter().filter_map(node).find(|node| system.ends(&node.role)) {
             return format!("the program of {} failed", failed.name);
+        }
+        if let Some(why) = &self.unfollowed {
+            return why.clone();
         }
         // Reads that find nothing don't count as served.
         let request = if self.found { "write" } else { "request" };

@@ -195,6 +195,12 @@ impl RunReport {
             outage: self.outage,
             power_losses: Vec::new(),
             untested: by_law().filter(|(_, law)| law.is_untested()).map(|(name, _)| name).collect(),
+            flows: self
+                .laws
+                .iter()
+                .filter(|law| law.law.name == invariants::messages::LAW.name && law.finding.exercised > 0)
+                .flat_map(|law| law.finding.because.iter().flat_map(|text| text.lines()).map(str::to_owned))
+                .collect(),
             provenance: Provenance::here(),
             programs: std::collections::BTreeMap::new(),
         }
@@ -370,7 +376,11 @@ impl Judge {
             && reports
                 .iter()
                 .any(|report| report.law.name == invariants::effects::LAW.name && !report.is_idle());
-        reports.retain(|report| !(has_experiments && report.serves_nobody()));
+        // The team's own messages need no requests.
+        let has_messages = reports
+            .iter()
+            .any(|report| report.law.name == invariants::messages::LAW.name && report.finding.exercised > 0);
+        reports.retain(|report| !((has_experiments || has_messages) && report.serves_nobody()));
         reports
     }
 }

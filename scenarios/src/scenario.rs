@@ -221,7 +221,7 @@ fn default_drain_ns(settings: &BTreeMap<String, String>, variants: &[Variant], s
     let within_ns = |own: &BTreeMap<String, String>| {
         let value = |name: &str| own.get(name).or(settings.get(name)).map(String::as_str);
         let workload = description::Workload::chosen(own).unwrap_or(description::Workload::of(settings));
-        (workload.work == Work::Recording).then_some(())?;
+        matches!(workload.work, Work::Recording | Work::Flows).then_some(())?;
         sim::duration_text::parse(value(WITHIN).or(default)?).ok()
     };
     let all = variants.iter().map(|variant| &variant.settings).chain([settings]);

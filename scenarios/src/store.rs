@@ -131,6 +131,9 @@ pub struct RunSummary {
     /// Laws that the plan asks for, and that the run didn't exercise.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub untested: Vec<String>,
+    /// The flows of the team's own messages, what was irregular in them, and which aren't judged.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub flows: Vec<String>,
     /// What produced the run.
     pub provenance: Provenance,
     /// The machine's programs, libraries and other files that it used, by path, with their digests.

@@ -12,6 +12,7 @@ pub use crate::file_pattern::FilePattern;
 pub use crate::simulated::faults::{at_call, at_call_on, has_commands, next_command, waits_for_calls};
 pub use crate::trigger::call::{CALLS, CALLS_OF_CONNECTIONS, CALLS_OF_FILES, Call, RARE_CALL};
 pub use crate::trigger::member::{Leaders, Member};
+pub use crate::trigger::message;
 pub use crate::trigger::{After, Cause, LEADER_OF, Load, Sequence, Trigger, WHERE_IT_HAPPENED};
 pub use common::{Chance, Links, On, OnChance, Share};
 pub use kind::{Field, Group, Hits, Kind, Outage, Range, Text};
@@ -40,6 +41,13 @@ pub fn are_over() -> bool {
 #[cfg(not(live))]
 pub fn have_begun() -> bool {
     crate::simulated::kernel::with(|kernel| kernel.armed.has_begun)
+}
+
+/// Whether a fault of this run is active, or has just been triggered.
+#[cfg(not(live))]
+pub fn are_active() -> bool {
+    crate::simulated::reached::has_active_faults()
+        || crate::simulated::kernel::with(|kernel| kernel.armed.is_due(kernel.event_queue.now_ns()))
 }
 
 /// Whether a fault of this run aims at the leader of `role` or at a follower, or waits for a new leader.

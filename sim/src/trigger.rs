@@ -2,6 +2,7 @@
 
 pub(crate) mod call;
 pub(crate) mod member;
+pub mod message;
 
 use crate::duration_text;
 use call::Call;
@@ -161,6 +162,7 @@ impl Trigger {
                 node_of(&load.role),
                 duration_text::readable(load.lasts_ns)
             ),
+            Cause::Mark(mark) if message::is_step(mark) => mark.clone(),
             Cause::Mark(mark) => format!("the program reaches \"{mark}\""),
             Cause::Fact(word) => format!("`{word}` is recorded"),
             Cause::Call(Call { name, role, file, returned }) => {

@@ -373,6 +373,11 @@ fn damage(is_acknowledged: bool, checks: &[Check]) -> Option<Damage> {
     })
 }
 
+/// What is wrong with an effect that is `found` so often, and that acknowledged work must have `times`.
+pub(crate) fn damage_of_count(limit: Limit, times: i64, found: i64) -> Option<Damage> {
+    damage(true, &[Check::of_count((&String::new(), limit, times), found)?])
+}
+
 impl Request {
     /// Whether its answer says that nothing was done, while `checks` show all of it.
     fn is_wrongly_refused(&self, checks: &[Check]) -> bool {

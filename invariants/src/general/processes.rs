@@ -12,6 +12,7 @@ use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
 use panics::Panics;
 use registration::RegistrationTimeout;
+use sim::description::{Work, Workload};
 use sim::fault::Inject;
 use sim::history::{Down, Event, Fact, NodeIndex, ProgramEnd};
 use sim::plan::Plan;
@@ -44,6 +45,8 @@ struct Processes {
     full_disks: BTreeMap<u32, bool>,
     /// By node, whether nobody restarts its process.
     stays_down: Vec<bool>,
+    /// Whether the team's messages are judged. Their programs may end, and leave the restart to their supervisor.
+    may_restart: bool,
     /// By node, its role if that is an unedited program.
     programs: Vec<Option<String>>,
     /// Last events by node.
@@ -71,6 +74,7 @@ impl Processes {
             full_disks: full_disks.map(|(index, _)| (index, false)).collect(),
             programs: plan.nodes.iter().map(|node| program(&node.role)).collect(),
             names: Names::of(plan),
+            may_restart: Workload::of(&plan.settings).work == Work::Flows,
             stays_down: plan.nodes.iter().map(|node| restart(&node.role) == Some("never")).collect(),
             excuses: plan.faults.iter().map(|fault| fault.inject.kind().excuses).collect(),
             excused: BTreeSet::new(),
@@ -139,6 +143,7 @@ impl Processes {
         self.registration.observe(event);
         match &event.fact {
             Fact::Exit { cause: Down::Returned } if self.registration.has_timed_out(event) => {}
+            Fact::Exit { cause: Down::Returned } if self.is_planned(event.node.0 as usize) => {}
             Fact::Boot { .. } => {
                 self.booted += 1;
                 if self.programs.get(event.node.0 as usize).is_some_and(Option::is_some) {
@@ -181,6 +186,12 @@ impl Processes {
             _ => {}
         }
         false
+    }
+
+    /// Whether the end of the program on `node` is one that a pipeline provides for: it is restarted, or has done its work.
+    fn is_planned(&self, node: usize) -> bool {
+        let is_done = self.log.get(node).is_some_and(|log| log.ended == Some(ProgramEnd::Exited(0)));
+        self.may_restart && (is_done || self.stays_down.get(node) == Some(&false))
     }
 
     /// Remembers a node's last events.

@@ -36,6 +36,8 @@ pub(crate) struct Failure {
     pub(crate) laws: Vec<String>,
     /// The root's violation, or why the runs didn't end normally.
     pub(crate) message: String,
+    /// The hops of the message that shows it, and the cure.
+    pub(crate) story: Vec<String>,
     /// Whether they reached a limit, and so have no verdict.
     pub(crate) is_error: bool,
     /// Faults and changed settings of the first run, if its plan is at hand.
@@ -273,6 +275,7 @@ impl<'a> Batch<'a> {
             lines.push(format!("{word} {}: {}", one.target, one.headline(&self.seeds(one))));
             let message = one.message.lines().skip(usize::from(one.laws.is_empty()));
             lines.extend(message.map(|line| format!("     {}", brief(line))));
+            lines.extend(one.story.iter().map(|line| format!("     {line}")));
             lines.extend(one.cause.iter().map(|cause| format!("     {cause}")));
             lines.extend(one.leads.iter().map(|lead| format!("     {lead}")));
             lines.extend(one.outage.map(|outage| format!("     outage: {outage}")));

@@ -4,13 +4,14 @@ use super::analysis::{Analysis, Subject};
 use super::happened::Happened;
 use super::past::PastRun;
 use super::{
-    calls, cause, clues, damage, exits, likely, lost, software, stalls, system, troubles, unmodelled,
-    unsynced,
+    calls, cause, clues, damage, exits, likely, lost, messages, software, stalls, system, troubles,
+    unmodelled, unsynced,
 };
 
 /// Within a topic, they are shown in this order.
 const ALL: &[fn(&Subject<'_>) -> Analysis] = &[
     lost::analysis,
+    messages::analysis,
     exits::analysis,
     damage::analysis,
     cause::poisoned,

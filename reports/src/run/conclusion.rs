@@ -7,7 +7,7 @@ use crate::run::sharing::Sharing;
 use crate::run::words::brief;
 use crate::run::{damage, exits, failures};
 use invariants::tolerances::UNANSWERED_NS;
-use invariants::{Verdict, processes};
+use invariants::{Verdict, messages, processes};
 use render::figures::rough;
 use render::terminal::Paint;
 use scenarios::expectation::Judgement;
@@ -177,7 +177,10 @@ fn minorities(all: &[Minority]) -> Vec<String> {
 /// What else the laws that hold have seen.
 fn remarks(laws: &[LawReport]) -> Vec<String> {
     let held = laws.iter().filter(|law| law.finding.verdict == Verdict::Held);
-    held.filter_map(|law| Some(lines_of(law.law.name, law.finding.because.as_deref()?))).flatten().collect()
+    let remarks = held.flat_map(|law| {
+        law.finding.because.iter().flat_map(|text| text.lines()).map(move |text| (law.law.name, text))
+    });
+    remarks.flat_map(|(law, text)| lines_of(law, text)).collect()
 }
 
 /// Why laws are undecided, and what those need that are asked for and untested.
@@ -197,7 +200,8 @@ fn open(laws: &[LawReport]) -> Vec<String> {
         let why = |law: &LawReport| {
             format!("{}: {}", law.law.name, law.finding.because.as_deref().unwrap_or_default())
         };
-        some.into_iter().flat_map(|law| lines_of(label, &why(law))).collect()
+        let lines = |law: &LawReport| Vec::from_iter(why(law).lines().flat_map(|text| lines_of(label, text)));
+        some.into_iter().flat_map(lines).collect()
     };
     [told("undecided", is_undecided), told("untested", LawReport::is_untested)].concat()
 }
@@ -249,10 +253,11 @@ fn broken(report: &RunReport, happened: &Happened, ranked: &[Broken]) -> Vec<Str
         let expected = if mixed && is(law, Judgement::Expected) { "as expected: " } else { "" };
         let most = match law {
             name if name == processes::LAW.name => exits::REASON_ROWS_MOST,
-            name if name == invariants::isolation::LAW.name => CYCLE_LINES_MOST,
+            name if name == invariants::isolation::LAW.name || name == messages::LAW.name => CYCLE_LINES_MOST,
             _ => TEXT_LINES_MOST,
         };
         lines.extend(wrapped(law, &format!("{expected}{}", brief(&failure.root.message)), most));
+
         lines.extend(failure.echo().iter().flat_map(|text| wrapped("", text, TEXT_LINES_MOST)));
     }
     let (shown, hidden) = failures.split_at(failures.len().min(VIOLATIONS_MOST));

@@ -118,6 +118,7 @@ pub(crate) fn keep(store: &Path, plan: &Plan, history: &str) -> PastRun {
             .map(|(name, finding)| ((*name).to_owned(), judge(name, finding.verdict)))
             .collect(),
         violations: violations.collect(),
+        flows: Vec::new(),
         provenance: Provenance {
             hogwash: "0.0.0".to_owned(),
             toolchain: "rustc".to_owned(),

@@ -54,6 +54,8 @@ mod lines;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod losses;
 mod manual;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod messages;
 mod object_store;
 mod oracles;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

@@ -201,6 +201,12 @@ pub(super) fn arrange(mut project: Project, arguments: &Selection) -> Result<Pro
         service.environment.extend(home.map(|(name, folder)| (name.to_owned(), folder)));
     }
     let mut groups = Group::all(&project.services);
+    if let Some(pipeline) = crate::pipeline::Pipeline::of(&project, arguments) {
+        join_all(&groups, &mut project.services);
+        project.pipeline =
+            Some((pipeline, groups.iter().map(Group::start_seconds).max().unwrap_or_default()));
+        return Ok(project);
+    }
     let Some(chosen) = choose(&project, &groups, arguments.tests_cluster) else { return Ok(project) };
     let group = groups.remove(chosen);
     let workload = match group.workload() {
@@ -211,12 +217,7 @@ pub(super) fn arrange(mut project: Project, arguments: &Selection) -> Result<Pro
         }
         workload => workload?,
     };
-    let mut names = BTreeSet::new();
-    for group in [&group].into_iter().chain(&groups) {
-        let Server { instance, role, .. } = &group.0[0];
-        let usual = if group.0[0].is_controller() { "controllers" } else { instance.product.name() };
-        join(group, if names.insert(usual) { usual } else { role }, &mut project.services);
-    }
+    join_all([&group].into_iter().chain(&groups), &mut project.services);
     project.notes.retain(|note| note != select::ONLY_STORES);
     project.tested = Some(Tested { group, others: groups, workload });
     Ok(project)
@@ -245,6 +246,16 @@ fn choose(project: &Project, groups: &[Group], tests_cluster: bool) -> Option<us
         .filter(|one| !has_front || one.1.nodes() > 1)
         .min_by_key(|one| (is_needed(one), Reverse(one.1.nodes())));
     best.map(|(at, _)| at)
+}
+
+/// Makes each of `groups` a cluster with a name of its own.
+fn join_all<'a>(groups: impl IntoIterator<Item = &'a Group>, services: &mut [Service]) {
+    let mut names = BTreeSet::new();
+    for group in groups {
+        let Server { instance, role, .. } = &group.0[0];
+        let usual = if group.0[0].is_controller() { "controllers" } else { instance.product.name() };
+        join(group, if names.insert(usual) { usual } else { role }, services);
+    }
 }
 
 /// Gives the `services` of `group` the keys that make them one `cluster`.

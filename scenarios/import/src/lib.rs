@@ -19,6 +19,7 @@ mod model;
 mod notes;
 mod outside;
 mod own_images;
+mod pipeline;
 mod project_file;
 mod proposal;
 mod repository;
@@ -72,6 +73,8 @@ pub struct Selection {
     pub stand_ins: StandIns,
     /// Whether clients use a cluster of a known product, even if there is an application.
     pub tests_cluster: bool,
+    /// Whether the team's own messages are followed, if there is a broker and no web application.
+    pub follows_messages: bool,
     /// The project's `hogwash.toml`. The fields above already have what it says in place of flags.
     pub file: Option<ProjectFile>,
 }
@@ -97,6 +100,8 @@ pub struct Project {
     cluster: Option<kubernetes::Cluster>,
     /// The cluster that clients use, in place of an application.
     tested: Option<clusters::Tested>,
+    /// Set if the team's own messages are followed, with the seconds that its brokers need to start.
+    pipeline: Option<(pipeline::Pipeline, u64)>,
     /// Host names of the other services, and why each is left out.
     absent: Vec<(Vec<String>, String)>,
     /// The host names of the mail servers for developers.
@@ -203,6 +208,7 @@ impl Project {
             lacks_images,
             cluster,
             tested: None,
+            pipeline: None,
             absent,
             mail_hosts,
             workload,
@@ -341,7 +347,10 @@ impl Project {
 
     /// The faults of a scenario, as its file has them, from which each seed draws some.
     pub fn faults(&self) -> String {
-        self.tested.as_ref().map_or(clusters::ANY_FAULTS.to_owned(), clusters::Tested::faults)
+        match &self.pipeline {
+            Some((pipeline, _)) => pipeline.faults(),
+            None => self.tested.as_ref().map_or(clusters::ANY_FAULTS.to_owned(), clusters::Tested::faults),
+        }
     }
 }
 

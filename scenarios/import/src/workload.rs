@@ -83,7 +83,9 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
         project.workload.iter().find(|(name, _)| name == key).map(|(_, value)| value.trim_matches('"'))
     };
     let (named, named_port) = given("target").and_then(|target| named(project, target)).unzip();
-    if let Some(tested) = &project.tested {
+    if project.pipeline.is_some() {
+        crate::pipeline::Pipeline::workload().into_iter().for_each(|(name, value)| key(name, value, ""));
+    } else if let Some(tested) = &project.tested {
         tested.workload.iter().for_each(|(name, value)| key(name, value.clone(), ""));
         stores.clear();
     } else if let Some(front) = named.or_else(|| front(project)) {
@@ -123,7 +125,10 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
     }
     if !stores.is_empty() {
         let urls: Vec<&str> = stores.iter().map(|store| store.url.as_str()).collect();
-        let why = "Some clients write rows and keys of their own, to see what the stores keep.";
+        let why = match project.pipeline {
+            Some(_) => "The effects of messages are read from these stores.",
+            None => "Some clients write rows and keys of their own, to see what the stores keep.",
+        };
         key("beside", quoted(&urls.join(" ")), why);
     }
     let absent: Vec<&str> = project.absent.iter().flat_map(|(names, _)| names).map(String::as_str).collect();

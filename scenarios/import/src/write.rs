@@ -28,9 +28,10 @@ pub(super) fn scenario(project: &Project, folder: &Path) -> String {
         &format!("Made by `hogwash import {file}`. This file is yours: change it as you like."),
     );
     let _ = writeln!(text, "name = {}", quoted(&project.title));
-    text.push_str(
-        &project.tested.as_ref().map_or("duration = \"30s\"\n".to_owned(), clusters::Tested::timing),
-    );
+    text.push_str(&match &project.pipeline {
+        Some((_, start)) => crate::pipeline::Pipeline::timing(*start),
+        None => project.tested.as_ref().map_or("duration = \"30s\"\n".to_owned(), clusters::Tested::timing),
+    });
     project.absent.iter().for_each(|(_, why)| comment(&mut text, &project.hidden.conceal(why)));
     let folder = files::whole(folder);
     let all = &project.services;

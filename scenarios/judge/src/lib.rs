@@ -18,6 +18,7 @@ mod clock;
 mod command;
 mod explore;
 mod fields;
+pub mod flows;
 mod future;
 mod host;
 mod ids;

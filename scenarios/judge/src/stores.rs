@@ -59,7 +59,7 @@ pub(crate) struct Table {
 }
 
 /// The text that `hex` spells. Other bytes are replaced.
-fn unhex(hex: &str) -> String {
+pub(crate) fn unhex(hex: &str) -> String {
     let byte = |digits: &[u8]| u8::from_str_radix(std::str::from_utf8(digits).ok()?, 16).ok();
     String::from_utf8_lossy(&Vec::from_iter(hex.as_bytes().chunks(2).filter_map(byte))).into_owned()
 }
@@ -202,8 +202,17 @@ impl Stores {
     }
 
     pub(crate) async fn read(&mut self, is_anew: bool) -> Result<Snapshot, String> {
+        self.read_of(|_| true, is_anew).await
+    }
+
+    /// The tables of the stores whose role `is_wanted`.
+    pub(crate) async fn read_of(
+        &mut self,
+        is_wanted: impl Fn(&str) -> bool,
+        is_anew: bool,
+    ) -> Result<Snapshot, String> {
         let mut snapshot = Snapshot::new();
-        for (role, store) in &mut self.all {
+        for (role, store) in self.all.iter_mut().filter(|(role, _)| is_wanted(role)) {
             snapshot.extend(store.read(is_anew).await.map_err(|why| format!("{role} can't be read: {why}"))?);
         }
         for table in snapshot.values_mut().filter(|table| self.caches.contains(&table.role)) {

@@ -331,6 +331,7 @@ mod tests {
             outage: None,
             power_losses: Vec::new(),
             untested: Vec::new(),
+            flows: Vec::new(),
             provenance: Provenance::here(),
             programs: BTreeMap::new(),
         };

@@ -6,7 +6,7 @@ use crate::kinds::{self, Text};
 use crate::section::{Section, unknown};
 use crate::target::{ANY, Target};
 use crate::value::{self, Between};
-use sim::fault::{CALLS_OF_CONNECTIONS, Call, Cause, Load, Sequence, Trigger};
+use sim::fault::{CALLS_OF_CONNECTIONS, Call, Cause, Load, Sequence, Trigger, message};
 use sim::history::Fact;
 use sim::stack::Stack;
 use toml::Spanned;
@@ -27,7 +27,8 @@ pub enum When {
     },
 }
 
-const KEYS: [&str; 9] = ["fault-start", "fault-end", "lead", "exit", "boot", "load", "mark", "fact", "call"];
+const KEYS: [&str; 10] =
+    ["fault-start", "fault-end", "lead", "exit", "boot", "load", "mark", "fact", "call", "message"];
 /// Keys that go with one kind of event.
 const DETAILS: [(&str, &str); 5] =
     [("share", "load"), ("lasts", "load"), ("role", "call"), ("file", "call"), ("returned", "call")];
@@ -101,6 +102,19 @@ fn event(table: &Section<'_>, stack: &dyn Stack, worlds: &[World]) -> Option<Cau
         "boot" => Cause::Boot(text),
         "mark" => Cause::Mark(text),
         "fact" => Cause::Fact(text),
+        "message" => {
+            let mark = message::STEPS.iter().find(|(step, _)| *step == text);
+            if mark.is_none() {
+                table.log.push(unknown(
+                    name.span(),
+                    "step",
+                    &text,
+                    "a message",
+                    message::STEPS.map(|(step, _)| step),
+                ));
+            }
+            return mark.map(|(_, mark)| Cause::Mark((*mark).to_owned()));
+        }
         "call" => Cause::Call(Call {
             name: text,
             role: role.map(Spanned::into_inner),

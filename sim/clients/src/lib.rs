@@ -161,7 +161,7 @@ macro_rules! protocols {
             const ALL: &[Self] = &[$(Self::$name,)+ $(Self::$broker),+];
             const BROKERS: &[Self] = &[$(Self::$broker),+];
             /// The choices of `workload.client`.
-            const WORDS: &[&str] = &[Workload::NONE.name, $($word,)+ $($broker_word,)+ Workload::APP.name];
+            const WORDS: &[&str] = &[Workload::NONE.name, $($word,)+ $($broker_word,)+ Workload::APP.name, Workload::MESSAGES.name];
 
             fn about(self) -> &'static About {
                 match self { $(Self::$name => &$file::ABOUT,)+ $(Self::$broker => &$broker_file::ABOUT),+ }

@@ -33,7 +33,7 @@ pub(crate) const COMPARED: &str = "workload.compared";
 /// The setting with the time that effects may take.
 pub const WITHIN: Setting = Setting {
     name: "workload.effects-within",
-    why: "for `app`: how long after a fault the effects of a request may be missing",
+    why: "for `app` and `messages`: how long after a fault the effects of a request or message may be missing",
     default: "120s",
     kind: SettingKind::Duration,
 };
@@ -61,6 +61,24 @@ pub const SETTINGS: &[Setting] = &[
         "for `app`: URLs as in `beside`, of stores that experiments restore and don't judge; `survive` puts its caches here",
     ),
     WITHIN,
+    text(
+        "workload.sample",
+        "for `messages`: a message that hogwash sends again and again, with a new UUID for `{id}`, and a count for `{number}`",
+    ),
+    text(
+        "workload.sample-to",
+        "for `messages`: where the sample goes: `topic NAME`, `subject NAME`, `queue NAME`, `exchange NAME KEY`, `stream NAME FIELD`, `list NAME` or `channel NAME`",
+    ),
+    Setting {
+        name: "workload.poison-messages",
+        why: "for `messages`: whether damaged copies of a real message follow the faults",
+        default: "false",
+        kind: SettingKind::Flag,
+    },
+    text(
+        "workload.accept-messages",
+        "for `messages`: what is no failure, such as `doubled orders, broker-loss clicks`; the words are `doubled`, `lost`, `unconfirmed`, `broker-loss` and `unjudged`",
+    ),
     Setting {
         name: "workload.explore-requests",
         why: "for `app`: how many requests clients may send to find out which operations work",

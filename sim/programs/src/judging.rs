@@ -1,5 +1,6 @@
 //! The one way into the judge of applications. A lean build has `lean/judging.rs` in its place.
 
+pub(crate) use judge::flows::follow;
 pub(crate) use judge::poison::beside_clients as poison;
 pub(crate) use judge::programs::{hear, launch, may_surge, stop};
 pub(crate) use judge::{change, client, learning};
@@ -17,6 +18,8 @@ pub(crate) fn check(_: &dyn Stack, deployment: &Deployment) -> Result<(), Cannot
     if let Some(Err(error)) = rehearsed(deployment) {
         return Err(CannotRun { program: CHANGE.to_owned(), reason: error.to_string() });
     }
+    judge::flows::check(deployment)
+        .map_err(|reason| CannotRun { program: "the workload".to_owned(), reason })?;
     if !lessons::has_users(deployment) {
         return Ok(());
     }

@@ -256,6 +256,10 @@ impl<S: Stack> Stack for Hosting<S> {
         if let Some(rehearsing) = crate::fleet::rehearsal(self, &client.deployment) {
             return rehearsing;
         }
+        if client.deployment.workload().work == sim::description::Work::Flows {
+            let deployment = client.deployment.clone();
+            return judging::follow(client, Box::pin(async move { life::all_ready(&deployment).await }));
+        }
         if lessons::has_users(&client.deployment) {
             let deployment = client.deployment.clone();
             let lesson = deployment.prepared::<Preparation>().and_then(|prepared| prepared.lesson.clone());

@@ -17,6 +17,8 @@ pub enum Work {
     Pages,
     /// The judge sends an application's own requests, and judges their effects.
     Recording,
+    /// The team's own producers send messages, and the judge follows them to their effects.
+    Flows,
 }
 
 /// An option of a workload that makes its product lose less.
@@ -51,7 +53,8 @@ pub struct Workload {
 }
 
 /// The workloads that belong to no product.
-const GENERAL: &[Workload] = &[Workload::NONE, Workload::HTTP, Workload::WEB, Workload::APP];
+const GENERAL: &[Workload] =
+    &[Workload::NONE, Workload::HTTP, Workload::WEB, Workload::APP, Workload::MESSAGES];
 
 impl Workload {
     /// The setting that names it.
@@ -64,6 +67,8 @@ impl Workload {
     pub const WEB: Self = Self { name: "web", work: Work::Pages, ..Self::HTTP };
     /// The judge of applications.
     pub const APP: Self = Self { name: "app", work: Work::Recording, ..Self::HTTP };
+    /// The team's own messages.
+    pub const MESSAGES: Self = Self { work: Work::Flows, ..Self::of_keys("messages") };
 
     pub(super) const fn of_keys(name: &'static str) -> Self {
         Self { name, work: Work::Keys, is_http: false, rereads: false, asks_for_copies: false, cure: None }
@@ -109,7 +114,7 @@ impl Workload {
         products::all().find(|product| product.workloads.contains(self))
     }
 
-    /// Whether hogwash sends any request.
+    /// Whether hogwash has clients of its own for it.
     pub fn has_users(&self) -> bool {
         self.work != Work::Own
     }

@@ -7,6 +7,7 @@ mod define;
 
 use super::effects::{Limit, Manner};
 use super::fields::{Down, Show, Stage};
+use super::flows::{Channel, Hop};
 use super::replicas::{Entry, Risk, Version};
 use super::revisions::{Condition, Refusal};
 use super::transactions::{Isolation, ListStep};
@@ -903,6 +904,89 @@ facts! {
         reason: String,
         /// Whether there is nothing to test, as for two requests that never work in the same state.
         is_void: bool
+    }
+
+    /// The time without faults has shown a flow of the team's own messages.
+    Flow = 160 "flow" {
+        /// Its topic, queue, subject, stream or list.
+        topic: String,
+        /// What kind of thing that is.
+        channel: Channel,
+        /// The roles that send its messages, separated by commas.
+        producer: String,
+        /// Those of its brokers.
+        broker: String,
+        /// The field that tells its messages apart; empty if only totals show their effects.
+        id: String
+    }
+    /// What a message of a flow leads to without faults.
+    FlowEffect = 161 "flow-effect" {
+        /// The flow's topic.
+        topic: String,
+        /// The effect, such as `row in db.orders`.
+        effect: String,
+        /// The roles that consume the message for that, separated by commas.
+        consumer: String,
+        /// How strictly its number is judged.
+        limit: Limit,
+        /// That number; 0 if the effect is a total.
+        times: u64
+    }
+    /// A message of a flow is seen for the first time.
+    Message = 162 "message" {
+        /// Its number in this run, in the order of sending.
+        message: u64,
+        /// The flow's topic.
+        topic: String,
+        /// The team's own ID of it, or what is wrong with it if it is poison.
+        name: String
+    }
+    /// A step of such a message. Those before its flow was learned are recorded late.
+    Hop = 163 "hop" {
+        /// The message.
+        message: u64,
+        /// The step.
+        step: Hop,
+        /// The name of the producer's or consumer's node.
+        party: String,
+        /// The place in the broker, the table, or the broker's error; it may be empty.
+        place: String,
+        /// When, in nanoseconds of true time.
+        at_ns: u64
+    }
+    /// How often a message has had one of its effects in the end.
+    Tally = 164 "tally" {
+        /// The message.
+        message: u64,
+        /// The effect.
+        effect: String,
+        /// How often.
+        times: u64
+    }
+    /// How far the messages of a flow have moved a total in the end. Amounts are thousandths.
+    FlowTotal = 165 "flow-total" {
+        /// The flow's topic.
+        topic: String,
+        /// The total.
+        effect: String,
+        /// How far it has moved.
+        found: i64,
+        /// What the confirmed messages account for.
+        least: i64,
+        /// What all sent messages account for.
+        most: i64
+    }
+    /// Some of the team's messages can't be followed.
+    Unfollowed = 166 "unfollowed" {
+        /// Their topic; empty if it is unknown.
+        topic: String,
+        /// Why, and what helps.
+        reason: String
+    }
+    /// The last look at the effects of the team's messages is over.
+    Tallied = 167 "tallied" {
+        /// Whether missing effects had all of `workload.effects-within` to appear.
+        is_final: bool
     }
 
     /// Something failed that a retry or another node makes up for, so that users may never notice.

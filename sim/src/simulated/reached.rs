@@ -47,6 +47,10 @@ pub(crate) fn fault_ended(index: u32) {
     });
 }
 
+pub(crate) fn has_active_faults() -> bool {
+    STATE.with_borrow(|state| state.as_ref().is_some_and(|state| !state.faults.is_empty()))
+}
+
 pub(crate) fn faults_ended() -> u64 {
     STATE.with_borrow(|state| state.as_ref().map_or(0, |state| state.ended))
 }

@@ -34,6 +34,11 @@ pub(super) fn failure(program: &Program, one: &fuzz::Failure, started: &Started,
         file: github::file(&one.first.scenario, file.as_deref()),
         laws: one.laws().map(str::to_owned).collect(),
         message: one.broken.first().map_or(trouble, |(root, _)| root.message.clone()),
+        story: one
+            .broken
+            .first()
+            .map(|(root, _)| crate::run::messages::story(root).to_vec())
+            .unwrap_or_default(),
         cause: match &one.first.strike {
             Some(strike) => strike.faults.clone(),
             None => run.as_ref().map(|run| cause(&run.plan, program.stack.as_ref())).unwrap_or_default(),

@@ -28,6 +28,8 @@ pub(super) struct Lines<'a> {
     broken: Mutex<Vec<(ThreadId, BTreeSet<String>)>>,
     /// The failures that sweeps have printed, by target and first violation.
     found: Mutex<BTreeSet<(String, String)>>,
+    /// What has been said about flows, without its numbers.
+    flows: Mutex<BTreeSet<String>>,
 }
 
 impl<'a> Lines<'a> {
@@ -35,8 +37,8 @@ impl<'a> Lines<'a> {
     pub(super) fn new(program: &'a Program, stop: Option<Arc<AtomicBool>>, fails_fast: bool) -> Self {
         let (progress, enough) =
             (Progress::new(program.common.quiet), stop.map(|stop| (stop, AtomicBool::new(false))));
-        let (troubles, broken, found) = Default::default();
-        Self { program, progress, enough, fails_fast, troubles, broken, found }
+        let (troubles, broken, found, flows) = Default::default();
+        Self { program, progress, enough, fails_fast, troubles, broken, found, flows }
     }
 
     fn tell(&self, run: &Run, notice: &Notice<'_>) {
@@ -50,6 +52,15 @@ impl<'a> Lines<'a> {
             }
         } else if let Some(line) = swept::notice(notice).filter(|_| !self.program.common.quiet) {
             self.progress.beside(|| eprintln!("{line}"));
+        }
+    }
+
+    /// Prints what is new about the team's own messages.
+    fn tell_flows(&self, run: &Run, summary: &RunSummary) {
+        let mut told = self.flows.lock().unwrap_or_else(PoisonError::into_inner);
+        for line in summary.flows.iter().filter(|line| told.insert(line.replace(char::is_numeric, ""))) {
+            self.progress
+                .beside(|| println!("{}, seed {}: {}", batch::target(run), run.seed, harmless(line)));
         }
     }
 
@@ -88,6 +99,9 @@ impl Events for Lines<'_> {
             Event::Ended { run, result } => {
                 if let RunResult::Ended(summary) = result {
                     self.progress.faults(faults(summary));
+                    if !self.program.json() {
+                        self.tell_flows(run, summary);
+                    }
                 }
                 self.progress.ended();
                 self.note(result);
@@ -145,6 +159,9 @@ fn ended(run: &Run, result: &RunResult) -> Value {
         line["wall-ns"] = json!(summary.wall_ns);
         line["verdicts"] = json!(summary.verdicts);
         line["violations"] = json!(summary.violations);
+        if !summary.flows.is_empty() {
+            line["flows"] = json!(summary.flows);
+        }
         line["nothing-served"] = json!(summary.nothing_served);
         line["outage"] = json!(summary.outage.map(crate::forms::json::outage));
     } else {

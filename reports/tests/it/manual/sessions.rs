@@ -26,6 +26,7 @@ const NEEDS: &[(&str, &[&str])] = &[
     ("systems/checkout", &["python3", "redis-server"]),
     ("systems/contacts", &["python3"]),
     ("systems/wallets", &["python3"]),
+    ("systems/pipeline", &["python3", "redis-server"]),
     ("systems/orders", &["python3", "redis-server", "psql"]),
 ];
 

@@ -60,6 +60,12 @@ fn event() -> Vec<Key> {
             "an event of this kind is recorded; `hogwash events` shows them",
             "fact = \"acknowledge\"",
         ),
+        key(
+            "message",
+            "with `client = \"messages\"`: one of the team's own messages takes this step",
+            Shape::Choice(sim::fault::message::STEPS.map(|(step, _)| step.to_owned()).into()),
+            "message = \"committed\"",
+        ),
         key("call", "a node makes a system call of this kind", Shape::Choice(calls), "call = \"fsync\""),
         cause("role", "with `call`: the role of that node", "role = \"queue\""),
         cause("file", "with `call`: only calls on these files, by path or pattern", "file = \"*.log\""),

@@ -19,11 +19,18 @@ pub(crate) fn check(stack: &dyn Stack, deployment: &Deployment) -> Result<(), Ca
     {
         return refuse("the poison of HTTP clients");
     }
+    if deployment.workload().work == sim::description::Work::Flows {
+        return refuse("`client = \"messages\"`");
+    }
     if lessons::has_users(deployment) { refuse("`client = \"app\"`") } else { Ok(()) }
 }
 
 pub(crate) fn client(_: Client, _: Option<Lesson>, _: Task, _: Shell) -> Task {
     unreachable!("`check` refuses the users of an application")
+}
+
+pub(crate) fn follow(_: Client, _: Task) -> Task {
+    unreachable!("`check` refuses to follow messages")
 }
 
 pub(crate) fn learning(_: &Plan) -> Option<Plan> {

@@ -157,6 +157,11 @@ impl Armed {
         self.starts.pop_first().map(|(start_ns, _)| start_ns)
     }
 
+    /// Whether a fault is to start by `now_ns`, and hasn't yet.
+    pub(crate) fn is_due(&self, now_ns: u64) -> bool {
+        self.starts.first().is_some_and(|(start_ns, _)| *start_ns <= now_ns)
+    }
+
     /// Whether all faults are over.
     pub(crate) fn is_healed(&self) -> bool {
         self.is_healed

@@ -1,0 +1,229 @@
+//! `messages`: each message that the team's own programs send has its effects once.
+//!
+//! The history says which flows there are, the hops of each message, and how often each effect is there in the end. Whether that number
+//! is right is decided as for the [effects of requests](crate::effects). The hops then show who has dropped or doubled the message.
+
+mod accept;
+mod cause;
+mod cures;
+mod ledger;
+mod story;
+
+pub use accept::{ACCEPT, check_accepted};
+pub use ledger::Ledger;
+
+use crate::effects::{Damage, signed};
+use crate::verdict::Violations;
+use crate::{Invariant, Law, Outcome};
+use accept::{Accepted, Harm};
+use cause::{Cause, Loss, Troubles};
+use ledger::{Effect, Flow, Message, Total};
+use sim::history::{Event, Fact, Limit};
+use sim::plan::Plan;
+use sim::text::counted;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A message that was in flight when its producer was killed isn't owed, and poison may have any outcome.
+pub const LAW: Law = Law {
+    name: "messages",
+    sentence: "each message of the team's own producers has its effects once, or is set aside for a reason",
+    needs: "`client = \"messages\"`, and a producer whose messages have effects that can be seen",
+    survives: &[],
+    make: |plan| Box::new(Messages::new(plan)),
+};
+
+struct Messages {
+    ledger: Ledger,
+    troubles: Troubles,
+    accepted: Accepted,
+    has_faults: bool,
+    /// By topic, why its messages aren't judged.
+    unfollowed: Vec<(String, String)>,
+    is_tallied: bool,
+    result: Judged,
+}
+
+#[derive(Default)]
+struct Judged {
+    violations: Violations,
+    shapes: BTreeSet<String>,
+    messages: u64,
+    /// By topic and remark, the number of messages that are irregular, and no failure.
+    remarks: BTreeMap<(String, &'static str), usize>,
+    /// The number of those that may still get their effects.
+    open: usize,
+}
+
+impl Messages {
+    fn new(plan: &Plan) -> Self {
+        Self {
+            ledger: Ledger::default(),
+            troubles: Troubles::new(plan),
+            accepted: Accepted::of(plan),
+            has_faults: !plan.faults.is_empty(),
+            unfollowed: Vec::new(),
+            is_tallied: false,
+            result: Judged::default(),
+        }
+    }
+
+    fn judge(&self, at_ns: u64, is_final: bool) -> Judged {
+        let mut judged = Judged::default();
+        // An effect of a later flow is doubled for the earlier one too, and the later one shows who did it.
+        let mut later = Vec::new();
+        for message in self.ledger.messages.values().filter(|message| !message.tallies.is_empty()) {
+            let Some(flow) = self.ledger.flows.get(&message.topic) else { continue };
+            judged.messages += 1;
+            let wrong = Vec::from_iter(flow.wrong_effects(message));
+            for &(effect, _) in wrong.iter().filter(|(_, damage)| *damage == Damage::DoneTwice) {
+                let cause = Cause::Doubled(self.troubles.doubler(message, effect));
+                match effect.limit {
+                    Limit::AtMost => later.push((flow, effect, message, cause)),
+                    _ => self.add(&mut judged, at_ns, (flow, effect, message), &cause),
+                }
+            }
+            if let Some(&(effect, _)) = wrong.iter().find(|(_, damage)| *damage != Damage::DoneTwice) {
+                match self.troubles.loss(&self.ledger, (flow, effect, message), at_ns) {
+                    Loss::NotOwed => {}
+                    Loss::Remark(remark) => judged.remark(flow, remark),
+                    Loss::Failure(cause) if is_final => {
+                        self.add(&mut judged, at_ns, (flow, effect, message), &cause)
+                    }
+                    Loss::Failure(_) | Loss::Backlog => judged.open += 1,
+                }
+            }
+        }
+        for (flow, effect, message, cause) in later {
+            let mut others = self.ledger.flows.values().filter(|other| other.topic != flow.topic);
+            if !others.any(|other| judged.has_doubled(other, effect) || self.accepts_doubled(other, effect)) {
+                self.add(&mut judged, at_ns, (flow, effect, message), &cause);
+            }
+        }
+        self.ledger.totals.iter().for_each(|total| self.judge_total(&mut judged, at_ns, total, is_final));
+        judged
+    }
+
+    fn accepts_doubled(&self, flow: &Flow, effect: &Effect) -> bool {
+        self.accepted.has(Harm::Doubled, &flow.topic) && flow.effect(&effect.name).is_some()
+    }
+
+    fn add(&self, judged: &mut Judged, at_ns: u64, case: (&Flow, &Effect, &Message), cause: &Cause) {
+        let (flow, effect, _) = case;
+        if self.accepted.has(cause.harm(), &flow.topic) {
+            return judged.remark(flow, cause.harm().remark());
+        }
+        let shape = format!("{}: {}: {}", cause.word(), flow.topic, effect.name);
+        // One message shows a bug best.
+        let (text, evidence) = match judged.shapes.insert(shape.clone()) {
+            true => {
+                (story::headline(case, cause, at_ns), story::evidence(case, cause, &self.troubles, at_ns))
+            }
+            false => Default::default(),
+        };
+        judged.violations.add_all(at_ns, &shape, None, text, evidence);
+    }
+
+    fn judge_total(&self, judged: &mut Judged, at_ns: u64, total: &Total, is_final: bool) {
+        let Some(flow) = self.ledger.flows.get(&total.topic) else { return };
+        judged.messages += 1;
+        let (harm, word, expected, cure) = match total.damage() {
+            None => return,
+            Some(Damage::DoneTwice) => (Harm::Doubled, "doubled", total.most, cures::DOUBLED_TOTAL),
+            Some(_) if !is_final => {
+                judged.open += 1;
+                return;
+            }
+            Some(_) => (Harm::Lost, "lost", total.least, cures::LOST_TOTAL),
+        };
+        if self.accepted.has(harm, &flow.topic) {
+            return judged.remark(flow, harm.remark());
+        }
+        let (Total { topic, effect, .. }, [found, expected]) = (total, [total.found, expected].map(signed));
+        let text = format!(
+            "messages of {topic} are {word}: {effect} has moved by {found}, and they account for {expected}"
+        );
+        let evidence = vec![flow.line(), format!("cure: {cure}")];
+        judged.violations.add_all(
+            at_ns,
+            &format!("{word} in a total: {topic}: {effect}"),
+            None,
+            text,
+            evidence,
+        );
+    }
+
+    /// Why some messages aren't judged, one reason a line.
+    fn gaps(&self) -> Vec<String> {
+        let unfollowed =
+            self.unfollowed.iter().filter(|(topic, _)| !self.accepted.has(Harm::Unjudged, topic));
+        let mut gaps = Vec::from_iter(unfollowed.map(|(topic, reason)| match topic.as_str() {
+            "" => reason.clone(),
+            topic => format!("{topic} is not judged: {reason}"),
+        }));
+        if self.ledger.flows.is_empty() {
+            return gaps;
+        }
+        let is_known = |topic: &&str| {
+            self.ledger.flows.contains_key(*topic) || self.unfollowed.iter().any(|(other, _)| other == topic)
+        };
+        let unknown = self.accepted.topics().filter(|topic| !is_known(topic));
+        gaps.extend(unknown.map(|topic| format!("`accept-messages` names `{topic}`, which is no flow")));
+        let others = [
+            (!self.is_tallied, "the run ended before the effects of its messages were read: raise `drain`".to_owned()),
+            (
+                self.result.open > 0,
+                format!("{} may still get their effects: raise `effects-within` or `drain`", counted(self.result.open, "message")),
+            ),
+            (
+                self.has_faults && !self.troubles.has_faults(),
+                "no fault has begun, since no message passed once the flows were learned: keep the producer running".to_owned(),
+            ),
+        ];
+        gaps.extend(others.into_iter().filter(|(is_so, _)| *is_so).map(|(_, gap)| gap));
+        gaps
+    }
+}
+
+impl Judged {
+    fn remark(&mut self, flow: &Flow, remark: &'static str) {
+        *self.remarks.entry((flow.topic.clone(), remark)).or_default() += 1;
+    }
+
+    fn has_doubled(&self, flow: &Flow, effect: &Effect) -> bool {
+        let end = format!(": {}: {}", flow.topic, effect.name);
+        self.shapes.iter().any(|shape| shape.starts_with("doubled") && shape.ends_with(&end))
+    }
+}
+
+impl Invariant for Messages {
+    fn observe(&mut self, event: &Event) {
+        self.ledger.hear(&event.fact);
+        self.troubles.observe(event);
+        match &event.fact {
+            Fact::Unfollowed { topic, reason } => self.unfollowed.push((topic.clone(), reason.clone())),
+            Fact::Tallied { is_final } => {
+                (self.result, self.is_tallied) = (self.judge(event.at_ns, *is_final), true);
+            }
+            _ => {}
+        }
+    }
+
+    fn broken(&self) -> bool {
+        !self.result.violations.is_empty()
+    }
+
+    /// The flows, and what was irregular, each on a line.
+    fn remark(&self) -> Option<String> {
+        let remarks = self.result.remarks.iter();
+        let remarks = remarks.map(|((topic, remark), count)| format!("{remark}: {count} of {topic}"));
+        let lines = Vec::from_iter(self.ledger.flows.values().map(Flow::line).chain(remarks));
+        (!lines.is_empty()).then(|| lines.join("\n"))
+    }
+
+    fn finish(self: Box<Self>) -> Outcome {
+        let gaps = self.gaps();
+        let unknown =
+            (!gaps.is_empty()).then(|| Vec::from_iter(gaps.into_iter().chain(self.remark())).join("\n"));
+        Outcome { violations: self.result.violations.into_vec(), exercised: self.result.messages, unknown }
+    }
+}

@@ -1,0 +1,89 @@
+//! What a team accepts for its flows, such as `doubled orders`.
+
+use sim::plan::Plan;
+
+/// The setting with those lines.
+pub const ACCEPT: &str = "workload.accept-messages";
+
+/// What can be accepted.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Harm {
+    Doubled,
+    /// A message that was sent without asking for a confirmation never arrives.
+    Unconfirmed,
+    BrokerLoss,
+    /// Any message without its effect, which includes the two above.
+    Lost,
+    Unjudged,
+}
+
+const WORDS: [(&str, Harm); 5] = [
+    ("doubled", Harm::Doubled),
+    ("unconfirmed", Harm::Unconfirmed),
+    ("broker-loss", Harm::BrokerLoss),
+    ("lost", Harm::Lost),
+    ("unjudged", Harm::Unjudged),
+];
+
+impl Harm {
+    /// What is said of the messages for which it is accepted.
+    pub(super) fn remark(self) -> &'static str {
+        if self == Self::Doubled { "doubled messages, as accepted" } else { "lost messages, as accepted" }
+    }
+}
+
+pub(super) struct Accepted(Vec<(Harm, String)>);
+
+fn parse(text: &str) -> Result<Accepted, String> {
+    let entry = |entry: &str| {
+        let (word, topic) = entry.split_once(' ')?;
+        WORDS.iter().find(|(known, _)| *known == word).map(|(_, harm)| (*harm, topic.trim().to_owned()))
+    };
+    let wrong = |entry: &str| {
+        let words = WORDS.map(|(word, _)| format!("`{word}`")).join(", ");
+        format!(
+            "`{ACCEPT}` can't have `{entry}`: write one of {words}, and then a topic, as in `doubled orders`"
+        )
+    };
+    let entries = text.split([',', '\n']).map(str::trim).filter(|entry| !entry.is_empty());
+    entries.map(|text| entry(text).ok_or_else(|| wrong(text))).collect::<Result<_, _>>().map(Accepted)
+}
+
+/// Checks a value of [`ACCEPT`].
+///
+/// # Errors
+/// The first entry that isn't a known word and a topic.
+pub fn check_accepted(text: &str) -> Result<(), String> {
+    parse(text).map(drop)
+}
+
+impl Accepted {
+    pub(super) fn of(plan: &Plan) -> Self {
+        plan.settings.get(ACCEPT).and_then(|text| parse(text).ok()).unwrap_or(Self(Vec::new()))
+    }
+
+    pub(super) fn has(&self, harm: Harm, topic: &str) -> bool {
+        let is_loss = matches!(harm, Harm::Unconfirmed | Harm::BrokerLoss);
+        self.0.iter().any(|(own, name)| name == topic && (*own == harm || is_loss && *own == Harm::Lost))
+    }
+
+    pub(super) fn topics(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(|(_, topic)| topic.as_str())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_accepts_one_harm_for_one_topic() {
+        let accepted = parse("doubled orders, lost clicks\nbroker-loss mails").unwrap();
+        assert!(accepted.has(Harm::Doubled, "orders") && !accepted.has(Harm::Lost, "orders"));
+        assert!(accepted.has(Harm::BrokerLoss, "clicks") && !accepted.has(Harm::Doubled, "clicks"));
+        assert!(accepted.has(Harm::BrokerLoss, "mails") && !accepted.has(Harm::Lost, "mails"));
+        for wrong in ["doubled", "twice orders"] {
+            assert!(check_accepted(wrong).unwrap_err().contains(&format!("can't have `{wrong}`")));
+        }
+    }
+}

@@ -1,0 +1,331 @@
+//! Who has dropped or doubled a message, as its hops, the faults and the exits show.
+
+use super::accept::Harm;
+use super::ledger::{Effect, Flow, Ledger, Message, Step};
+use crate::tolerances::{IN_FLIGHT_NS, SERVED_WITHIN_NS};
+use sim::history::{Channel, Down, Event, Fact, Hop, NodeIndex};
+use sim::plan::{CLIENT_ROLE, Plan};
+use sim::stack::listed_roles;
+use std::cell::OnceCell;
+use std::collections::BTreeMap;
+
+pub(super) const SENDS: &[Hop] = &[Hop::Sent, Hop::SentUnconfirmed, Hop::Poison];
+const DELIVERIES: &[Hop] = &[Hop::Delivered, Hop::Taken];
+/// The hops that show that a consumer has got as far as a message.
+const PROGRESS: &[Hop] = &[Hop::Taken, Hop::Committed, Hop::Acknowledged];
+/// With this many deliveries, a message is being retried.
+const RETRIES_LEAST: usize = 3;
+
+/// What the lack of an effect means.
+pub(super) enum Loss {
+    NotOwed,
+    /// It is counted.
+    Remark(&'static str),
+    /// Its consumer is still working through older messages.
+    Backlog,
+    Failure(Cause),
+}
+
+/// Why a message lacks its effect, or has it too often. The texts are names of nodes, or of places.
+pub(super) enum Cause {
+    /// The consumer has acknowledged it.
+    Acknowledged(String),
+    /// The consumer has taken it, and the broker expects no acknowledgement.
+    Taken(String),
+    Rejected(String),
+    /// The store has confirmed the write, and gone down.
+    Store(String),
+    /// The broker has confirmed the message, and gone down.
+    Broker(String),
+    /// The producer has asked for no confirmation.
+    Unconfirmed(String),
+    /// The consumer has got later messages, and never this one.
+    Skipped,
+    /// The consumer has got it, and has neither acknowledged it nor got it again.
+    Pending(String),
+    /// The consumer has got it so often.
+    Retried(String, usize),
+    /// The consumer gets no further. Poison with this name may be the reason.
+    Halted(Option<String>),
+    /// It has gone to this place, and no fault explains that.
+    SetAside(String),
+    Doubled(Doubler),
+}
+
+pub(super) enum Doubler {
+    /// This producer has sent it again.
+    Producer(String),
+    /// The broker has delivered it again, before or after an acknowledgement.
+    Redelivery { is_after_acknowledgement: bool },
+    /// The consumer has repeated its own work.
+    Consumer,
+}
+
+impl Cause {
+    /// Equal for equal bugs.
+    pub(super) fn word(&self) -> &'static str {
+        match self {
+            Self::Acknowledged(_) | Self::Taken(_) | Self::Rejected(_) => "lost by the consumer",
+            Self::Store(_) => "lost by the store",
+            Self::Broker(_) => "lost by the broker",
+            Self::Unconfirmed(_) => "lost without a confirmation",
+            Self::Skipped => "never delivered",
+            Self::Pending(_) => "stuck without an acknowledgement",
+            Self::Retried(..) | Self::Halted(None) => "stuck",
+            Self::Halted(Some(_)) => "stuck behind poison",
+            Self::SetAside(_) => "set aside without a fault",
+            Self::Doubled(Doubler::Producer(_)) => "doubled by the producer",
+            Self::Doubled(_) => "doubled by the consumer",
+        }
+    }
+
+    pub(super) fn harm(&self) -> Harm {
+        match self {
+            Self::Doubled(_) => Harm::Doubled,
+            Self::Broker(_) => Harm::BrokerLoss,
+            Self::Unconfirmed(_) => Harm::Unconfirmed,
+            _ => Harm::Lost,
+        }
+    }
+}
+
+pub(super) struct Fault {
+    pub(super) kind: &'static str,
+    pub(super) nodes: Vec<String>,
+    pub(super) from_ns: u64,
+    pub(super) to_ns: u64,
+}
+
+pub(super) struct Exit {
+    pub(super) node: String,
+    pub(super) cause: Down,
+    pub(super) at_ns: u64,
+}
+
+/// By topic and role, the number and time of each hop that shows progress with a newer message than all before.
+type Progress = BTreeMap<(String, String), Vec<(u64, u64)>>;
+
+/// The faults and exits of a run.
+pub(super) struct Troubles {
+    /// The name and role of each node.
+    nodes: Vec<(String, String)>,
+    kinds: Vec<&'static str>,
+    pub(super) faults: BTreeMap<u32, Fault>,
+    pub(super) exits: Vec<Exit>,
+    progress: OnceCell<Progress>,
+}
+
+impl Troubles {
+    pub(super) fn new(plan: &Plan) -> Self {
+        let nodes = plan.nodes.iter().map(|node| (node.name.clone(), node.role.clone())).collect();
+        let kinds = plan.faults.iter().map(|fault| fault.inject.kind().word).collect();
+        Self { nodes, kinds, faults: BTreeMap::new(), exits: Vec::new(), progress: OnceCell::new() }
+    }
+
+    pub(super) fn observe(&mut self, event: &Event) {
+        let name = |node: &NodeIndex| self.nodes.get(node.0 as usize).map(|(name, _)| name.clone());
+        match &event.fact {
+            Fact::FaultStart { fault, nodes } => {
+                let kind = self.kinds.get(*fault as usize).copied().unwrap_or("fault");
+                let nodes = nodes.iter().filter_map(name).collect();
+                self.faults.insert(*fault, Fault { kind, nodes, from_ns: event.at_ns, to_ns: u64::MAX });
+            }
+            Fact::FaultEnd { fault } => {
+                _ = self.faults.entry(*fault).and_modify(|fault| fault.to_ns = event.at_ns)
+            }
+            Fact::Exit { cause } => {
+                let exit = name(&event.node).map(|node| Exit { node, cause: *cause, at_ns: event.at_ns });
+                self.exits.extend(exit);
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn has_faults(&self) -> bool {
+        !self.faults.is_empty()
+    }
+
+    fn role(&self, node: &str) -> &str {
+        self.nodes.iter().find(|(name, _)| name == node).map_or("", |(_, role)| role)
+    }
+
+    fn is_of(&self, roles: &str, node: &str) -> bool {
+        listed_roles(roles).any(|role| role == self.role(node))
+    }
+
+    /// The first exit of one of `roles` between two times.
+    fn exit(&self, roles: &str, from_ns: u64, to_ns: u64) -> Option<&Exit> {
+        self.exits
+            .iter()
+            .find(|exit| (from_ns..=to_ns).contains(&exit.at_ns) && self.is_of(roles, &exit.node))
+    }
+
+    /// Whether a fault or an exit may have affected what happened between two times.
+    fn explains(&self, from_ns: u64, to_ns: u64) -> bool {
+        let faults = self.faults.values().map(|fault| (fault.from_ns, fault.to_ns));
+        let mut all = faults.chain(self.exits.iter().map(|exit| (exit.at_ns, exit.at_ns)));
+        all.any(|(begun_ns, ended_ns)| {
+            begun_ns <= to_ns && from_ns <= ended_ns.saturating_add(SERVED_WITHIN_NS)
+        })
+    }
+
+    /// The steps of `message` at the consumers of `effect`.
+    fn at_consumer<'a>(
+        &'a self,
+        message: &'a Message,
+        effect: &'a Effect,
+        hops: &'a [Hop],
+    ) -> impl DoubleEndedIterator<Item = &'a Step> {
+        message.steps(hops).filter(|step| self.is_of(&effect.consumer, &step.party))
+    }
+
+    /// When the consumers of `effect` got past `message`, and when they last got further at all.
+    fn progress(&self, ledger: &Ledger, message: &Message, effect: &Effect) -> (Option<u64>, u64) {
+        let all = self.progress.get_or_init(|| {
+            let mut all = Progress::new();
+            for one in ledger.messages.values() {
+                for step in one.steps(PROGRESS) {
+                    let own = all.entry((one.topic.clone(), self.role(&step.party).to_owned())).or_default();
+                    own.extend(
+                        own.last()
+                            .is_none_or(|(last, _)| *last < one.number)
+                            .then_some((one.number, step.at_ns)),
+                    );
+                }
+            }
+            all
+        });
+        let own = || {
+            listed_roles(&effect.consumer)
+                .filter_map(|role| all.get(&(message.topic.clone(), role.to_owned())))
+        };
+        let next = |own: &Vec<(u64, u64)>| {
+            Some(own.get(own.partition_point(|(number, _)| *number <= message.number))?.1)
+        };
+        (own().filter_map(next).min(), own().filter_map(|own| Some(own.last()?.1)).max().unwrap_or(0))
+    }
+
+    pub(super) fn doubler(&self, message: &Message, effect: &Effect) -> Doubler {
+        let deliveries = Vec::from_iter(self.at_consumer(message, effect, DELIVERIES));
+        let sends = Vec::from_iter(message.steps(SENDS));
+        let (first, last) = match deliveries[..] {
+            [first, .., last] => (first, last),
+            _ => return Doubler::Consumer,
+        };
+        match sends[..] {
+            // The same place in a log shows a redelivery, however often it was sent.
+            [_, .., again] if first.place.is_empty() || first.place != last.place => {
+                Doubler::Producer(again.party.clone())
+            }
+            _ => {
+                let mut acknowledgements = self.at_consumer(message, effect, &[Hop::Acknowledged]);
+                Doubler::Redelivery {
+                    is_after_acknowledgement: acknowledgements.any(|step| step.at_ns < last.at_ns),
+                }
+            }
+        }
+    }
+
+    /// What it means that `message` lacks `effect` at `now_ns`.
+    pub(super) fn loss(&self, ledger: &Ledger, case: (&Flow, &Effect, &Message), now_ns: u64) -> Loss {
+        let (flow, effect, message) = case;
+        let Some(sent) = message.last(SENDS).filter(|_| !message.has(&[Hop::Poison])) else {
+            return Loss::NotOwed;
+        };
+        let deliveries = Vec::from_iter(self.at_consumer(message, effect, DELIVERIES));
+        if let Some(aside) = message.last(&[Hop::SetAside]) {
+            let last_ns =
+                message.steps.iter().filter(|step| step.hop != Hop::SetAside).map(|step| step.at_ns).max();
+            return match self.explains(sent.at_ns, last_ns.unwrap_or(sent.at_ns)) {
+                true => Loss::Remark("messages that were set aside during faults"),
+                false => Loss::Failure(Cause::SetAside(aside.place.clone())),
+            };
+        }
+        if let Some(cause) = self.dropper(effect, message, now_ns) {
+            return Loss::Failure(cause);
+        }
+        let (passed_ns, progress_ns) = self.progress(ledger, message, effect);
+        if !message.has(&[Hop::Confirmed]) && deliveries.is_empty() {
+            match self.unconfirmed(ledger, message, sent) {
+                // Like a confirmed one, it may be waiting in the broker.
+                Some(Loss::Failure(_)) if passed_ns.is_none() && flow.channel != Channel::Broadcast => {}
+                Some(loss) => return loss,
+                None => {}
+            }
+        }
+        let kept_ns = message.last(&[Hop::Confirmed]).unwrap_or(sent).at_ns;
+        let broker = passed_ns.and_then(|passed_ns| self.exit(&flow.broker, kept_ns, passed_ns));
+        // These keep what they have delivered until the consumer asks for it again.
+        let waits_for_claim = matches!(flow.channel, Channel::Stream | Channel::List);
+        let poison = open_poison(ledger, message);
+        Loss::Failure(match (deliveries.last(), broker) {
+            _ if passed_ns.is_none() && progress_ns + SERVED_WITHIN_NS > now_ns => return Loss::Backlog,
+            _ if passed_ns.is_none() && poison.is_some() => Cause::Halted(poison),
+            (Some(last), _) if deliveries.len() >= RETRIES_LEAST => {
+                Cause::Retried(last.party.clone(), deliveries.len())
+            }
+            _ if passed_ns.is_none() => Cause::Halted(None),
+            (Some(last), broker) if broker.is_none() || waits_for_claim => Cause::Pending(last.party.clone()),
+            (_, Some(exit)) => Cause::Broker(exit.node.clone()),
+            _ if poison.is_some() => Cause::Halted(poison),
+            _ => Cause::Skipped,
+        })
+    }
+
+    /// The consumer that has finished with `message`, or the store that has lost its write.
+    fn dropper(&self, effect: &Effect, message: &Message, now_ns: u64) -> Option<Cause> {
+        let committed = message.steps(&[Hop::Committed]).rfind(|step| effect.name.ends_with(&step.place));
+        let store = committed.and_then(|step| self.exit(step.place.split('.').next()?, step.at_ns, now_ns));
+        if let Some(exit) = store {
+            return Some(Cause::Store(exit.node.clone()));
+        }
+        let hops = [Hop::Delivered, Hop::Taken, Hop::Acknowledged, Hop::Rejected];
+        let last = self.at_consumer(message, effect, &hops).next_back()?;
+        match last.hop {
+            Hop::Acknowledged => Some(Cause::Acknowledged(last.party.clone())),
+            Hop::Taken => Some(Cause::Taken(last.party.clone())),
+            Hop::Rejected => Some(Cause::Rejected(last.party.clone())),
+            _ => None,
+        }
+    }
+
+    /// What it means that `message`, which was last `sent` so, has no confirmation. `None` if the broker had it all the same.
+    fn unconfirmed(&self, ledger: &Ledger, message: &Message, sent: &Step) -> Option<Loss> {
+        let ends_by = |to_ns: u64| {
+            self.exits
+                .iter()
+                .any(|exit| exit.node == sent.party && (sent.at_ns..=to_ns).contains(&exit.at_ns))
+        };
+        if sent.hop == Hop::SentUnconfirmed {
+            let is_in_flight = ends_by(sent.at_ns + IN_FLIGHT_NS);
+            return Some(if is_in_flight {
+                Loss::NotOwed
+            } else {
+                Loss::Failure(Cause::Unconfirmed(sent.party.clone()))
+            });
+        }
+        if message.has(DELIVERIES) {
+            return None;
+        }
+        let mut later =
+            ledger.messages.range(message.number + 1..).flat_map(|(_, later)| later.steps(&[Hop::Confirmed]));
+        let went_on = later.find(|step| step.party == sent.party && step.at_ns > sent.at_ns);
+        Some(match went_on {
+            Some(step) if !ends_by(step.at_ns) && self.role(&sent.party) != CLIENT_ROLE => Loss::Remark(
+                "warning: messages that were refused or unanswered, and that their producer never sent again",
+            ),
+            _ => Loss::NotOwed,
+        })
+    }
+}
+
+/// The name of the last poison before `message` that is delivered and never settled.
+fn open_poison(ledger: &Ledger, message: &Message) -> Option<String> {
+    let is_open = |one: &&Message| {
+        one.topic == message.topic
+            && one.has(&[Hop::Delivered])
+            && !one.has(&[Hop::Acknowledged, Hop::Rejected, Hop::SetAside])
+    };
+    let earlier = ledger.poison.iter().filter(|number| **number < message.number);
+    earlier.filter_map(|number| ledger.messages.get(number)).rfind(is_open).map(|poison| poison.name.clone())
+}

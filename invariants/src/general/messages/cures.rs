@@ -1,0 +1,126 @@
+//! What helps against each cause, in the words of the flow's protocol.
+
+use super::cause::{Cause, Doubler};
+use super::ledger::{Effect, Flow};
+use sim::history::Channel;
+
+pub(super) const DOUBLED_TOTAL: &str =
+    "give each message an ID, and store that under a unique key in the transaction that moves the total";
+pub(super) const LOST_TOTAL: &str = "acknowledge a message only after its work is committed, and give it an ID that the consumer \
+    stores, so that hogwash can show where it is lost";
+
+pub(super) fn cure(Flow { channel, topic, .. }: &Flow, effect: &Effect, cause: &Cause) -> String {
+    let accept = |word: &str| format!("; or accept it with `accept-messages = \"{word} {topic}\"`");
+    match cause {
+        Cause::Acknowledged(_) | Cause::Taken(_) => late_acknowledgement(*channel).to_owned(),
+        Cause::Rejected(_) => "requeue a message after an error that may pass, and send the others to a dead-letter queue".to_owned(),
+        Cause::Store(_) => "let the store sync each commit before it confirms it".to_owned(),
+        Cause::Broker(_) => format!("{}{}", durability(*channel), accept("broker-loss")),
+        Cause::Unconfirmed(_) => format!("{}{}", confirmation(*channel), accept("unconfirmed")),
+        Cause::Skipped => position(*channel).to_owned(),
+        Cause::Pending(_) => reclaim(*channel).to_owned(),
+        Cause::Retried(..) => "open a new connection after an error, and set a message aside after a few attempts".to_owned(),
+        Cause::Halted(None) => "give each call a timeout, subscribe again after a lost connection, and restart a consumer that ends".to_owned(),
+        Cause::Halted(Some(_)) => "catch the errors that a message itself causes, put it into a dead-letter queue or table, and acknowledge it".to_owned(),
+        Cause::SetAside(_) => "after a fault, open a new connection before the next message, and set aside only the message that fails".to_owned(),
+        Cause::Doubled(doubler) => {
+            let key = match effect.name.starts_with("call") {
+                true => "send the message's ID as an idempotency key",
+                false => "make the work idempotent, such as by a unique key on the message's ID",
+            };
+            format!("{key}{}{}", fewer_repeats(*channel, doubler), accept("doubled"))
+        }
+    }
+}
+
+fn late_acknowledgement(channel: Channel) -> &'static str {
+    match channel {
+        Channel::Topic => {
+            "commit an offset only after the work is committed, also after an error; turn off `enable.auto.commit` or `enable.auto.offset.store`"
+        }
+        Channel::Queue => "consume without `auto_ack`, and call `basic_ack` only after the work is committed",
+        Channel::StoredSubject => {
+            "use the ack policy `explicit`, and call `ack` only after the work is committed"
+        }
+        Channel::Stream => {
+            "read with XREADGROUP and without NOACK, and send XACK only after the work is committed"
+        }
+        Channel::List => {
+            "take a message with BLMOVE into a list of work in progress, and LREM it after the work is committed"
+        }
+        _ => {
+            "publish and subscribe keeps nothing: use JetStream or a stream of Redis, and acknowledge after the work is committed"
+        }
+    }
+}
+
+fn durability(channel: Channel) -> &'static str {
+    match channel {
+        Channel::Topic => {
+            "by default, the broker confirms before it syncs: set `flush.messages=1`, or use `acks=all` with replicas that share no power"
+        }
+        Channel::Queue => "declare the queue as durable, and send with `delivery_mode=2`",
+        Channel::StoredSubject => {
+            "by default, JetStream syncs every two minutes: use file storage with `sync_interval: always`"
+        }
+        Channel::Stream | Channel::List => {
+            "by default, Redis confirms before it syncs: set `appendonly yes` and `appendfsync always`"
+        }
+        _ => "publish and subscribe keeps nothing: use JetStream or a stream of Redis",
+    }
+}
+
+fn confirmation(channel: Channel) -> &'static str {
+    match channel {
+        Channel::Topic => "send with `acks=all`, and send again after an error",
+        Channel::Queue => "turn on publisher confirms, and send again after an error",
+        _ => "publish through JetStream, wait for its acknowledgement, and send again after an error",
+    }
+}
+
+fn position(channel: Channel) -> &'static str {
+    match channel {
+        Channel::Topic => {
+            "give the consumer a fixed `group.id` and `auto.offset.reset=earliest`, and don't seek to the end"
+        }
+        Channel::Queue => "consume from a durable queue that is neither exclusive nor deleted automatically",
+        Channel::StoredSubject => {
+            "use a durable consumer, which keeps its position while its program is away"
+        }
+        Channel::Stream | Channel::List => {
+            "read with a consumer group, which keeps its position, and not from `$`"
+        }
+        _ => {
+            "publish and subscribe reaches only those who listen at that moment: use JetStream or a stream of Redis"
+        }
+    }
+}
+
+fn reclaim(channel: Channel) -> &'static str {
+    match channel {
+        Channel::Stream => {
+            "read pending entries again: XREADGROUP from the ID 0 after each start and error, or XAUTOCLAIM"
+        }
+        Channel::List => "at each start and after each error, move the list of work in progress back",
+        Channel::Queue => {
+            "call `basic_nack` with `requeue` after an error, since an open channel keeps the message"
+        }
+        Channel::StoredSubject => {
+            "raise `max_deliver`, or handle its advisory, and keep `ack_wait` below `effects-within`"
+        }
+        _ => "after an error, try the record again or seek back to it, before later ones are handled",
+    }
+}
+
+fn fewer_repeats(channel: Channel, doubler: &Doubler) -> &'static str {
+    match (channel, doubler) {
+        (Channel::Topic, Doubler::Producer(_)) => "; `enable.idempotence` drops the client's own retries",
+        (Channel::StoredSubject, Doubler::Producer(_)) => {
+            "; a message ID in its header lets JetStream drop a repeat"
+        }
+        (Channel::StoredSubject, Doubler::Redelivery { is_after_acknowledgement: false }) => {
+            "; JetStream delivers again after `ack_wait`, or after the first `backoff` if there is one"
+        }
+        _ => "",
+    }
+}

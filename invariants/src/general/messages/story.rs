@@ -1,0 +1,134 @@
+//! Tells what has happened to one message.
+
+use super::cause::{Cause, Doubler, Exit, Fault, SENDS, Troubles};
+use super::cures::cure;
+use super::ledger::{Effect, Flow, Message, Step};
+use crate::tolerances::SERVED_WITHIN_NS;
+use sim::duration_text::readable;
+use sim::history::{Down, Hop};
+
+/// A longer story is told by its first and its last lines.
+const LINES_MOST: usize = 16;
+
+/// The message, what is wrong with it, and who did that.
+pub(super) fn headline(
+    (flow, effect, message): (&Flow, &Effect, &Message),
+    cause: &Cause,
+    now_ns: u64,
+) -> String {
+    let (Effect { name: effect_name, consumer, times, .. }, broker) = (effect, &flow.broker);
+    let waited = readable(
+        now_ns.saturating_sub(message.last(SENDS).map_or(0, |step| step.at_ns)) / 1_000_000_000
+            * 1_000_000_000,
+    );
+    let doubled =
+        || format!("is doubled, with {} × {effect_name} in place of {times}", message.found(effect));
+    let what = match cause {
+        Cause::Acknowledged(node) => format!("is lost: {node} acknowledged it without its {effect_name}"),
+        Cause::Taken(node) => {
+            format!("is lost: {node} took it from {broker} for good, and it has no {effect_name}")
+        }
+        Cause::Rejected(node) => format!("is lost: {node} rejected it, and no dead-letter queue is declared"),
+        Cause::Store(node) => {
+            format!("is lost: {node} confirmed its {effect_name}, went down, and no longer has that")
+        }
+        Cause::Broker(node) => format!(
+            "is lost by the broker: {node} confirmed it, went down, and never delivered it afterwards"
+        ),
+        Cause::Unconfirmed(node) => {
+            format!("is lost: {node} asked for no confirmation, and it never reached {consumer}")
+        }
+        Cause::Skipped => format!("is lost: {consumer} got later messages, and never this one"),
+        Cause::Pending(node) => format!(
+            "is stuck, and as good as lost: {node} took it, never acknowledged it, and never got it again in {waited}"
+        ),
+        Cause::Retried(node, count) => {
+            format!("is stuck: {node} got it {count} times in {waited}, and never finished it")
+        }
+        Cause::Halted(None) => format!("is stuck: {consumer} has got no further in {waited}"),
+        Cause::Halted(Some(poison)) => format!(
+            "is stuck for {waited} behind a poison message ({poison}), which {consumer} never gets past"
+        ),
+        Cause::SetAside(place) => {
+            format!("is set aside as a {place}, although it is healthy and no fault explains that")
+        }
+        Cause::Doubled(Doubler::Producer(node)) => {
+            format!("{}: {node} sent it again, and {consumer} took that for a new one", doubled())
+        }
+        Cause::Doubled(Doubler::Redelivery { .. }) => {
+            format!("{}: {broker} delivered it again, and {consumer} did its work again", doubled())
+        }
+        Cause::Doubled(Doubler::Consumer) => {
+            format!("{}: it was delivered once, and work on it was repeated", doubled())
+        }
+    };
+    format!("message {} of {} {what}", message.name, flow.topic)
+}
+
+/// Its flow, its hops and the troubles of that time on one time axis, and the cure.
+pub(super) fn evidence(
+    case: (&Flow, &Effect, &Message),
+    cause: &Cause,
+    troubles: &Troubles,
+    now_ns: u64,
+) -> Vec<String> {
+    let (flow, effect, message) = case;
+    let times = || message.steps.iter().filter(|step| step.hop != Hop::SetAside).map(|step| step.at_ns);
+    let (from_ns, to_ns) = (times().min().unwrap_or(0), times().max().unwrap_or(0) + SERVED_WITHIN_NS / 4);
+    let culprit = match cause {
+        Cause::Store(node) | Cause::Broker(node) => {
+            troubles.exits.iter().find(|exit| exit.node == *node && exit.at_ns >= from_ns)
+        }
+        _ => None,
+    };
+    let is_near = |begun_ns: u64, ended_ns: u64| {
+        begun_ns <= to_ns && ended_ns >= from_ns
+            || culprit.is_some_and(|exit| (begun_ns..=ended_ns).contains(&exit.at_ns))
+    };
+    let faults = troubles.faults.values().filter(|fault| is_near(fault.from_ns, fault.to_ns));
+    // A fault's line tells of the exits that it causes.
+    let is_own = |exit: &&Exit| {
+        !matches!(exit.cause, Down::Crash | Down::PowerLoss) && is_near(exit.at_ns, exit.at_ns)
+    };
+    let mut lines = Vec::from_iter(message.steps.iter().map(|step| (step.at_ns, of_step(flow, step))));
+    lines.extend(faults.map(|fault| (fault.from_ns, of_fault(fault))));
+    lines
+        .extend(troubles.exits.iter().filter(is_own).map(|exit| (exit.at_ns, format!("{} ends", exit.node))));
+    lines.sort_by_key(|(at_ns, _)| *at_ns);
+    for (name, found) in &message.tallies {
+        let times = flow.effect(name).map_or(0, |effect| effect.times);
+        lines.push((now_ns, format!("it has {found} × {name}, and {times} without faults")));
+    }
+    let timed = |(at_ns, text): (u64, String)| {
+        format!("{:>4}.{:04} s  {text}", at_ns / 1_000_000_000, at_ns / 100_000 % 10_000)
+    };
+    let mut lines = Vec::from_iter(lines.into_iter().map(timed));
+    if lines.len() > LINES_MOST {
+        let left_out = LINES_MOST / 2..lines.len() + 1 - LINES_MOST / 2;
+        let note = format!("{:13}… {} more lines", "", left_out.len());
+        lines.splice(left_out, [note]);
+    }
+    [vec![flow.line()], lines, vec![format!("cure: {}", cure(flow, effect, cause))]].concat()
+}
+
+fn of_fault(Fault { kind, nodes, from_ns, to_ns }: &Fault) -> String {
+    format!("fault: {kind} of {} for {}", nodes.join(", "), readable(to_ns - from_ns))
+}
+
+fn of_step(Flow { topic, broker, .. }: &Flow, Step { hop, party, place, .. }: &Step) -> String {
+    let at = if place.is_empty() { String::new() } else { format!(" ({place})") };
+    match hop {
+        Hop::Sent | Hop::Poison => format!("{party} sends it to {topic}"),
+        Hop::SentUnconfirmed => format!("{party} sends it to {topic}, and asks for no confirmation"),
+        Hop::Confirmed => format!("{broker} confirms it{at}"),
+        Hop::Refused => format!("{broker} refuses it{at}"),
+        Hop::Delivered => format!("{broker} delivers it to {party}{at}"),
+        Hop::Taken => format!("{broker} delivers it to {party}, and expects no acknowledgement{at}"),
+        Hop::Written => format!("{party} writes it to {place}"),
+        Hop::Committed => format!("{party} has committed it to {place}"),
+        Hop::Acknowledged => format!("{party} acknowledges it"),
+        Hop::Requeued => format!("{party} asks for it to be delivered again"),
+        Hop::Rejected => format!("{party} rejects it"),
+        _ => format!("it is set aside as a {place}"),
+    }
+}

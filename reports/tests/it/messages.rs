@@ -1,0 +1,170 @@
+//! `run` and `fuzz` follow a team's own messages from its compose file.
+#![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
+#![expect(clippy::disallowed_methods, reason = "tests write files of the machine")]
+
+use crate::survive::is_missing;
+use std::path::Path;
+use std::process::Command;
+
+const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/survive/systems/pipeline");
+const NO_POISON: &str = "poison-messages: false";
+
+/// A copy of the example with this `bug`, and with these keys in `x-hogwash`.
+struct Pipeline(tempfile::TempDir);
+
+impl Pipeline {
+    fn new(bug: &str, keys: &str) -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::copy(Path::new(EXAMPLE).join("app.py"), folder.path().join("app.py")).unwrap();
+        std::fs::copy(Path::new(EXAMPLE).join("compose.yaml"), folder.path().join("compose.yaml")).unwrap();
+        Self(folder).with(|text| format!("{}x-hogwash: {{ {keys} }}\n", text.replace("${BUG:-pending}", bug)))
+    }
+
+    fn with(self, change: impl Fn(String) -> String) -> Self {
+        let file = self.0.path().join("compose.yaml");
+        std::fs::write(&file, change(std::fs::read_to_string(&file).unwrap())).unwrap();
+        self
+    }
+
+    fn without_producer(self) -> Self {
+        self.with(|text| text.replace("  producer:", "  #"))
+    }
+
+    /// Asserts the exit code of a command and some of what it prints, and returns all of that.
+    #[track_caller]
+    fn says(&self, command: &str, code: i32, words: &[&str]) -> String {
+        let mut hogwash = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+        let output = hogwash
+            .args(command.split(' '))
+            .env("HOGWASH_ENGINE", "none")
+            .current_dir(&self.0)
+            .output()
+            .unwrap();
+        let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        let flat = Vec::from_iter(text.split_whitespace()).join(" ");
+        assert!(
+            output.status.code() == Some(code) && words.iter().all(|word| flat.contains(word)),
+            "{:?}\n{text}",
+            output.status
+        );
+        text
+    }
+}
+
+const FUZZ: &str = "fuzz compose.yaml --seeds 4 --jobs 1 --fail-fast";
+
+#[test]
+#[ignore = "slow: it runs a pipeline"]
+fn a_stuck_message_is_shown_by_its_id_and_replays() {
+    needs_programs!();
+    if is_missing("redis") {
+        return;
+    }
+    let pipeline = Pipeline::new("pending", NO_POISON);
+    let words = [
+        "of orders is stuck",
+        "producer-1 sends it to orders",
+        "broker delivers it to consumer-1",
+        "XAUTOCLAIM",
+    ];
+    pipeline.says(FUZZ, 1, &words);
+    pipeline.says("replay latest", 1, &["of orders is stuck"]);
+    // The consumer logs each order with its token.
+    let log = pipeline.says("events latest --kind note", 0, &["stored", "{secret:message-"]);
+    assert!(!log.contains("'token': 'tok"), "{log}");
+}
+
+#[test]
+#[ignore = "slow: it runs a pipeline"]
+fn a_correct_pipeline_holds_through_restarts_and_poison() {
+    needs_programs!();
+    if !is_missing("redis") {
+        let flow = "flow: producer -> orders at broker -> consumer -> 1 value in db.order:*";
+        let text = Pipeline::new("none", "poison-messages: true").says(
+            "fuzz compose.yaml --seeds 2 --jobs 1 --strict",
+            0,
+            &[flow],
+        );
+        assert!(!text.contains("undecided"), "{text}");
+    }
+}
+
+#[test]
+#[ignore = "slow: it runs a pipeline"]
+fn an_early_acknowledgement_loses_the_copies_of_a_sample() {
+    needs_programs!();
+    if !is_missing("redis") {
+        let sample = r#"sample: '{"id": "{id}", "cents": 5}', sample-to: stream orders order"#;
+        let pipeline = Pipeline::new("early-ack", &format!("{NO_POISON}, {sample}")).without_producer();
+        pipeline.says(FUZZ, 1, &["is lost: consumer-1 acknowledged it without its value in db.order:*"]);
+    }
+}
+
+#[test]
+#[ignore = "slow: it runs a pipeline"]
+fn a_total_shows_duplicates_and_one_line_accepts_them() {
+    needs_programs!();
+    if !is_missing("redis") {
+        Pipeline::new("counter", NO_POISON).says(FUZZ, 1, &["messages of orders are doubled", "db.revenue"]);
+        let accepting = Pipeline::new("counter", &format!("{NO_POISON}, accept-messages: doubled orders"));
+        accepting.says(FUZZ, 0, &["doubled messages, as accepted"]);
+    }
+}
+
+#[test]
+#[ignore = "slow: it runs a pipeline"]
+fn poison_must_not_stop_the_other_messages() {
+    needs_programs!();
+    if !is_missing("redis") {
+        Pipeline::new("poison", "poison-messages: true").says(
+            "run compose.yaml",
+            1,
+            &["behind a poison message"],
+        );
+    }
+}
+
+#[test]
+#[ignore = "slow: it runs a pipeline"]
+fn a_file_without_messages_names_their_sources() {
+    needs_programs!();
+    if !is_missing("redis") {
+        let words = ["no message flows", "a producer in the file", "`sample`", "recorded requests"];
+        Pipeline::new("none", "").without_producer().says("run compose.yaml", 4, &words);
+    }
+}
+
+#[test]
+fn settings_that_would_be_ignored_are_refused() {
+    needs_programs!();
+    if is_missing("redis") {
+        return;
+    }
+    for (keys, why) in [
+        ("accept-messages: twice orders", "can't have `twice orders`"),
+        ("sample: hello", "must say where the sample goes"),
+        ("sample-to: list jobs", "needs `workload.sample`"),
+        ("client: redis, poison-messages: true", "needs `client = \"messages\"`"),
+    ] {
+        Pipeline::new("none", keys).says("run compose.yaml", 2, &[why]);
+    }
+}
+
+#[test]
+fn only_a_broker_beside_programs_without_ports_is_a_pipeline() {
+    let is_pipeline = |pipeline: Pipeline| {
+        let selection =
+            import::Selection { tests_cluster: true, follows_messages: true, ..Default::default() };
+        let project = import::Project::read(&pipeline.0.path().join("compose.yaml"), &selection).unwrap();
+        project.scenario(pipeline.0.path()).contains("client = \"messages\"")
+    };
+    let with_port = |text: String| text.replace("producer: { <<", "producer: { ports: ['80:80'], <<");
+    assert!(is_pipeline(Pipeline::new("none", "")));
+    assert!(!is_pipeline(Pipeline::new("none", "").with(with_port)));
+    assert!(is_pipeline(Pipeline::new("none", "client: messages").with(with_port)));
+    assert!(!is_pipeline(Pipeline::new("none", "client: redis")));
+    assert!(!is_pipeline(
+        Pipeline::new("none", "").without_producer().with(|text| text.replace("  consumer:", "  #"))
+    ));
+    assert!(!is_pipeline(Pipeline::new("none", "").with(|text| text.replace("redis:7", "memcached"))));
+}

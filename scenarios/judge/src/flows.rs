@@ -1,0 +1,234 @@
+//! Follows the team's own messages from their producers through the broker to their effects.
+//!
+//! ```text
+//! wire --decode--> messages --time without faults--> flows --faults--> each message's hops and effects --> the law `messages`
+//! ```
+//!
+//! Each run begins without faults, until its flows are learned. Then the steps of messages trigger the plan's faults, one after
+//! the other. When those are over, the stores are read until each message has its effects, or has had its time.
+
+mod aims;
+mod heard;
+mod learn;
+mod names;
+mod sender;
+mod shelves;
+mod tally;
+mod totals;
+mod trail;
+
+use crate::clock::{now, now_ns};
+use crate::observe::Application;
+use aims::Aims;
+use heard::{Door, Heard, What};
+use invariants::messages::{ACCEPT, Ledger, check_accepted};
+use learn::{Flow, Lesson};
+use sender::{POISON, SAMPLE, SAMPLE_TO, Sample};
+use shelves::{Shelves, Writers};
+use sim::history::Fact;
+use sim::stack::{Client, Deployment, Task};
+use sim::time::sleep;
+use sim::{control, fault};
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+use trail::Trail;
+
+/// The longest wait for the first message, and then for the flows.
+const LEARNING_MAX: Duration = Duration::from_secs(60);
+/// The pause between two looks at the stores. It is no multiple of a usual period, so the looks meet a producer at all its moments.
+const PAUSE: Duration = Duration::from_millis(1370);
+const PAUSE_MAX: Duration = Duration::from_secs(10);
+/// The messages of this time after the last fault are owed too, since a fault may have left a program broken.
+const AFTERMATH: Duration = Duration::from_secs(3);
+/// The end of the plan's drain that is left for the last look.
+const LAST_LOOK: Duration = Duration::from_secs(10);
+
+const NO_MESSAGE: &str = "no message flows. Messages can come from a producer in the file that keeps running, from a `sample` \
+    message in hogwash.toml, or from recorded requests in `hogwash survive`. To test a broker or store alone, name a `client`";
+
+/// What the task at the network and the one that reads the stores share.
+struct Follower {
+    deployment: Arc<Deployment>,
+    trail: Trail,
+    writers: Writers,
+    /// All that was heard, until the flows are learned.
+    backlog: Option<Vec<Heard>>,
+    aims: Aims,
+    doors: Vec<Door>,
+    /// The number of messages that hogwash has sent itself.
+    own_sends: u64,
+    /// The law's ledger, which has heard what the history has. It says whether to wait longer.
+    ledger: Ledger,
+}
+
+/// Checks the settings about messages. Another workload would ignore them.
+///
+/// # Errors
+/// The setting that can't be used, and why.
+pub fn check(deployment: &Deployment) -> Result<(), String> {
+    let are_followed = deployment.workload().work == sim::description::Work::Flows;
+    let is_set = |name: &&str| !["", "false"].contains(&deployment.setting(name));
+    if let Some(name) = [ACCEPT, SAMPLE, SAMPLE_TO, POISON].into_iter().find(is_set).filter(|_| !are_followed)
+    {
+        return Err(format!("`{name}` needs `client = \"messages\"`"));
+    }
+    Sample::of(deployment)?;
+    check_accepted(deployment.setting(ACCEPT))
+}
+
+/// Runs one client. The first follows the messages of the programs, which serve once they are `ready`.
+pub fn follow(Client { index, deployment, .. }: Client, ready: Task) -> Task {
+    Box::pin(async move {
+        // After a restart, the connections couldn't be decoded from their first bytes.
+        let Some(node) = control::current().filter(|node| index == 0 && control::process(*node) == Some(1))
+        else {
+            return;
+        };
+        // Its state belongs to this thread.
+        let _ = control::spawn(node, run(deployment, ready)).await;
+    })
+}
+
+async fn run(deployment: Arc<Deployment>, ready: Task) {
+    let application = Application::new(deployment.clone());
+    let (sample, has_poison) = (Sample::of(&deployment).ok().flatten(), deployment.flag(POISON));
+    let follower = Rc::new(RefCell::new(Follower {
+        trail: Trail::new(&deployment, BTreeMap::new()),
+        deployment,
+        writers: Writers::default(),
+        backlog: Some(Vec::new()),
+        aims: Aims::default(),
+        doors: Vec::new(),
+        own_sends: 0,
+        ledger: Ledger::default(),
+    }));
+    let listening = follower.clone();
+    heard::listen(&application.wire, move |heard| listening.borrow_mut().hear(heard));
+    ready.await;
+    if let Some((sample, node)) = sample.zip(control::current()) {
+        control::spawn(node, sample.send(follower.clone()));
+    }
+    let mut shelves = Shelves::new(application);
+    let lesson = learn(&follower, &mut shelves).await;
+    follower.borrow_mut().begin(&lesson);
+    if lesson.flows.is_empty() {
+        return control::end_load();
+    }
+    while !fault::are_over() && !follower.borrow_mut().aims.are_spent() {
+        sleep(PAUSE).await;
+        shelves.tidy(&mut follower.borrow_mut().writers);
+    }
+    if has_poison && !fault::are_over() {
+        sender::poison(&follower, &lesson.flows).await;
+    }
+    control::end_load();
+    settle(&follower, &mut shelves, &lesson.flows).await;
+}
+
+/// Watches the system until two looks show the same flows, or a fault begins.
+async fn learn(follower: &RefCell<Follower>, shelves: &mut Shelves) -> Lesson {
+    let (begun, mut lesson, mut looks) = (now(), Lesson::default(), Vec::new());
+    loop {
+        sleep(PAUSE).await;
+        let first = follower.borrow().trail.messages.first().map(|first| Duration::from_nanos(first.sent_ns));
+        let is_late = now() >= first.unwrap_or(begun) + LEARNING_MAX || fault::are_over();
+        let look = if first.is_some() { Some(shelves.look(follower).await) } else { None };
+        if fault::have_begun() {
+            break;
+        }
+        match look {
+            Some(Ok(look)) => {
+                looks.push(totals::Reading::of(&look));
+                let follower = follower.borrow();
+                let earlier = std::mem::replace(&mut lesson, Lesson::of(&follower, &look, &looks));
+                if lesson.confirms(&earlier) {
+                    return lesson;
+                }
+            }
+            Some(Err(why)) => lesson = Lesson::without_flows(why),
+            None => {}
+        }
+        if is_late {
+            break;
+        }
+    }
+    if lesson.flows.is_empty() && lesson.unfollowed.is_empty() {
+        let unread =
+            shelves.unread_links().map(|links| format!(". These connections can't be read: {links}"));
+        lesson = Lesson::without_flows(match fault::have_begun() {
+            true => "a fault began before the flows were learned: begin it later, or `after` a `message`"
+                .to_owned(),
+            false => format!("{NO_MESSAGE}{}", unread.unwrap_or_default()),
+        });
+    }
+    lesson
+}
+
+/// Reads the stores until no owed effect is missing or the time is up, and records what is there.
+async fn settle(follower: &RefCell<Follower>, shelves: &mut Shelves, flows: &[Flow]) {
+    let deployment = follower.borrow().deployment.clone();
+    let drain = Duration::from_nanos(deployment.plan().map_or(0, |plan| plan.drain_ns));
+    let (whole, mut pause) = (AFTERMATH + crate::settings::within(&deployment), PAUSE);
+    let (end, limit) = (now() + whole, now() + whole.min(drain.saturating_sub(LAST_LOOK)));
+    sleep(AFTERMATH.min(limit - now())).await;
+    let (owed_ns, mut totals) = (now_ns(), totals::Best::default());
+    loop {
+        sleep(pause.min(limit.saturating_sub(now()))).await;
+        pause = (pause * 3 / 2).min(PAUSE_MAX);
+        let look = shelves.look(follower).await;
+        let follower = &mut *follower.borrow_mut();
+        let facts = match look {
+            Ok(look) => {
+                let mut facts = tally::all(&follower.trail, flows, &look, owed_ns);
+                facts.extend(totals.add(follower, flows, &look));
+                if now() < limit && facts.iter().any(|fact| follower.ledger.waits_for(fact)) {
+                    continue;
+                }
+                facts
+            }
+            Err(_) if now() < limit => continue,
+            Err(reason) => vec![Fact::Unfollowed { topic: String::new(), reason }],
+        };
+        follower.trail.stop();
+        return facts
+            .into_iter()
+            .chain([Fact::Tallied { is_final: now() >= end }])
+            .for_each(sim::node::record);
+    }
+}
+
+impl Follower {
+    fn hear(&mut self, heard: Heard) {
+        if let What::Door(door) = &heard.what {
+            self.doors.push(door.clone());
+        }
+        self.writers.hear(&self.deployment, &heard);
+        self.trail.hear(&heard);
+        let facts = self.trail.take_facts();
+        match &mut self.backlog {
+            Some(backlog) => backlog.push(heard),
+            None => {
+                facts.into_iter().for_each(|fact| self.tell(fact));
+                self.aims.hear(&self.deployment, &heard);
+            }
+        }
+    }
+
+    /// Records the flows, and the messages so far under their own IDs.
+    fn begin(&mut self, lesson: &Lesson) {
+        lesson.facts().into_iter().for_each(|fact| self.tell(fact));
+        let ids = lesson.flows.iter().map(|flow| (flow.topic.clone(), flow.naming.clone()));
+        self.trail = Trail::new(&self.deployment, ids.collect());
+        self.backlog.take().into_iter().flatten().for_each(|heard| self.trail.hear(&heard));
+        self.trail.take_facts().into_iter().for_each(|fact| self.tell(fact));
+        self.aims = Aims::new(&self.deployment, &lesson.flows);
+    }
+
+    fn tell(&mut self, fact: Fact) {
+        self.ledger.hear(&fact);
+        sim::node::record(fact);
+    }
+}

@@ -1,0 +1,90 @@
+//! Lets the steps of messages trigger faults, one fault at a time.
+
+use super::heard::{Heard, What};
+use super::learn::Flow;
+use crate::clock::now;
+use decode::broker::{Event, Outcome};
+use sim::fault::{self, message};
+use sim::stack::Deployment;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// The time between the end of a fault and the next, in which programs restart.
+const CALM: Duration = Duration::from_secs(4);
+/// Each consumer of each flow is aimed at for this time, in turn.
+const TURN: Duration = Duration::from_secs(2);
+/// If no step has triggered a fault for so many rounds of turns, the remaining ones never begin.
+const ROUNDS_MAX: u32 = 8;
+
+#[derive(Default)]
+pub(super) struct Aims {
+    /// For each turn, the producers of a flow and one of its consumers.
+    turns: Vec<(BTreeSet<String>, String)>,
+    /// The seed decides who is first.
+    first: u64,
+    /// The number of the plan's faults.
+    faults: u64,
+    /// No step triggers a fault before this time.
+    calm_from: Duration,
+    /// The last time at which the plan starts a fault, or the wait for a trigger.
+    last_start: Duration,
+    /// The number of faults that had ended at the last look.
+    ended: u64,
+}
+
+impl Aims {
+    pub(super) fn new(deployment: &Deployment, flows: &[Flow]) -> Self {
+        let turns = flows
+            .iter()
+            .flat_map(|flow| flow.consumers.iter().map(|role| (flow.producers.clone(), role.clone())));
+        let Some(plan) = deployment.plan() else { return Self::default() };
+        Self {
+            turns: turns.collect(),
+            first: sim::node::stream("aims").below(0..1 << 16),
+            faults: plan.faults.len() as u64,
+            calm_from: now().max(Duration::from_nanos(plan.disk.warm_ns)),
+            last_start: Duration::from_nanos(
+                plan.faults.iter().map(|fault| fault.start_ns).max().unwrap_or(0),
+            ),
+            ended: 0,
+        }
+    }
+
+    /// Whether a step may trigger a fault now.
+    fn is_calm(&mut self) -> bool {
+        if fault::are_active() || std::mem::replace(&mut self.ended, fault::ended()) != self.ended {
+            self.calm_from = now() + CALM;
+        }
+        now() >= self.calm_from && !fault::are_over()
+    }
+
+    /// Whether no further fault is to come.
+    pub(super) fn are_spent(&mut self) -> bool {
+        let patience = TURN * ROUNDS_MAX * u32::try_from(self.turns.len()).unwrap_or(1);
+        let is_given_up = self.is_calm() && now() >= self.calm_from.max(self.last_start) + patience;
+        fault::ended() >= self.faults || is_given_up
+    }
+
+    pub(super) fn hear(&mut self, deployment: &Deployment, heard: &Heard) {
+        if self.turns.is_empty() || !self.is_calm() || deployment.nodes[heard.client.0 as usize].is_client() {
+            return;
+        }
+        let turn = (self.first + now().as_secs() / TURN.as_secs()) % self.turns.len() as u64;
+        let (producers, consumer) = &self.turns[usize::try_from(turn).unwrap_or(0)];
+        let role = &deployment.nodes[heard.client.0 as usize].role;
+        let is_sender = producers.contains(role) || role == consumer;
+        let mark = match &heard.what {
+            What::Broker(Event::Sent(_), _) if is_sender => message::SENT,
+            What::Broker(Event::Confirmed { .. }, _) if is_sender => message::CONFIRMED,
+            _ if role != consumer => return,
+            What::Broker(Event::Delivered(_), _) => message::DELIVERED,
+            What::Broker(Event::Settled(settled), _) if settled.outcome == Outcome::Acknowledged => {
+                message::ACKNOWLEDGED
+            }
+            What::Broker(..) | What::Poison(..) | What::Door(_) => return,
+            What::Write(_) => message::WRITTEN,
+            What::Commit(_) => message::COMMITTED,
+        };
+        sim::control::on(heard.client, || sim::coverage::reach(mark));
+    }
+}

@@ -1,0 +1,173 @@
+//! What the programs say to brokers and stores.
+
+use crate::observe::wire::Wire;
+use decode::broker::{Content, Event, Sent};
+use decode::{Message, Protocol, Verb};
+use sim::control;
+use sim::history::{Digest, NodeIndex};
+use sim::net::tap::{Stream, Written};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+
+/// The most values of payloads that are masked. Each one slows every line of the history down.
+const SECRETS_MAX: usize = 2000;
+
+/// The most bytes of a connection that may hold its login.
+const OPENING_MAX: usize = 4096;
+
+/// The paths and texts of a message's values.
+pub(super) type Values = Rc<invariants::outcomes::Fields>;
+
+pub(super) struct Heard {
+    pub(super) at_ns: u64,
+    /// The node that has opened the connection, and the number of its process.
+    pub(super) client: NodeIndex,
+    pub(super) process: Option<u32>,
+    pub(super) server: NodeIndex,
+    pub(super) what: What,
+}
+
+pub(super) enum What {
+    /// With the values of the message that is sent or delivered.
+    Broker(Event, Values),
+    /// hogwash sends a message of which this is said to be wrong.
+    Poison(Sent, Values, String),
+    /// A client speaks to a broker for the first time.
+    Door(Door),
+    Write(Rc<Write>),
+    /// The server has confirmed that these last.
+    Commit(Vec<Rc<Write>>),
+}
+
+/// Where a broker takes messages, and the first bytes of a client there, which have its login.
+#[derive(Clone)]
+pub(super) struct Door {
+    pub(super) node: NodeIndex,
+    pub(super) port: u16,
+    pub(super) protocol: Protocol,
+    pub(super) opening: Vec<u8>,
+}
+
+/// A write to a store, or a call that changes something.
+pub(super) struct Write {
+    /// Its table, or the pattern of its key or path.
+    pub(super) object: String,
+    pub(super) is_update: bool,
+    pub(super) text: String,
+}
+
+#[derive(Default)]
+struct Link {
+    transaction: Vec<Rc<Write>>,
+    /// By the number of a call, the writes that last if it succeeds.
+    open: BTreeMap<u64, Vec<Rc<Write>>>,
+}
+
+impl Link {
+    fn hear(&mut self, message: &Message) -> Option<What> {
+        match message {
+            Message::Event(event) => Some(What::Broker(event.clone(), Values::default())),
+            Message::Call(call) if call.verb == Verb::Write && !call.is_messaging() => {
+                let is_update = call.action.eq_ignore_ascii_case("update");
+                let write =
+                    Rc::new(Write { object: call.object.clone(), is_update, text: call.text.clone() });
+                let list = if call.in_transaction {
+                    &mut self.transaction
+                } else {
+                    self.open.entry(call.number).or_default()
+                };
+                list.push(write.clone());
+                Some(What::Write(write))
+            }
+            Message::Call(call) if matches!(call.verb, Verb::Commit | Verb::Rollback) => {
+                let writes = std::mem::take(&mut self.transaction);
+                self.open.extend(
+                    (call.verb == Verb::Commit && !writes.is_empty()).then_some((call.number, writes)),
+                );
+                None
+            }
+            Message::Reply(reply) => self.open.remove(&reply.call).filter(|_| reply.is_ok).map(What::Commit),
+            _ => None,
+        }
+    }
+}
+
+/// Gives `hear` all that passes `wire`, at the same simulated time. Unlike a tap, it may use the simulation.
+pub(super) fn listen(wire: &RefCell<Wire>, mut hear: impl FnMut(Heard) + 'static) {
+    let (sender, mut receiver) = tokio::sync::mpsc::unbounded_channel();
+    let mut links = BTreeMap::<Stream, Link>::new();
+    let (mut openings, mut doors) = (BTreeMap::<Stream, Vec<u8>>::new(), BTreeSet::new());
+    let mut wire = wire.borrow_mut();
+    wire.context = decode::Context::with_events();
+    wire.listener = Some(Box::new(move |written: &Written<'_>, messages| {
+        let (link, mut door) = (links.entry(written.stream).or_default(), None);
+        if written.bytes.is_empty() {
+            openings.remove(&written.stream);
+        } else if written.is_callers && !doors.contains(&(written.callee, written.port)) {
+            let opening = openings.entry(written.stream).or_default();
+            opening.extend(written.bytes.iter().take(OPENING_MAX - opening.len()));
+            door = messages.into_iter().flatten().find_map(|message| match message {
+                Message::Call(call) if call.is_messaging() && call.verb != Verb::Other => Some(Door {
+                    node: written.callee,
+                    port: written.port,
+                    protocol: call.protocol,
+                    opening: opening.clone(),
+                }),
+                _ => None,
+            });
+            doors.extend(door.as_ref().map(|door| (door.node, door.port)));
+        }
+        let others = messages.into_iter().flatten().filter_map(|message| link.hear(message));
+        for what in door.map(What::Door).into_iter().chain(others) {
+            let Written { at_ns, caller: client, callee: server, .. } = *written;
+            let _ = sender.send(Heard { at_ns, client, process: None, server, what });
+        }
+        if link.open.is_empty() && link.transaction.is_empty() {
+            links.remove(&written.stream);
+        }
+    }));
+    control::spawn(control::current().expect("clients run on a node"), async move {
+        let mut secrets = BTreeSet::new();
+        while let Some(mut heard) = receiver.recv().await {
+            heard.process = control::process(heard.client);
+            if let What::Broker(event, values) = &mut heard.what {
+                match event {
+                    Event::Sent(sent) => *values = read(&sent.content, &mut secrets),
+                    Event::Delivered(delivered) => *values = read(&delivered.content, &mut secrets),
+                    _ => {}
+                }
+            }
+            hear(heard);
+        }
+    });
+}
+
+/// Whether a field is named like a password or a token. Kafka's `key` is none.
+pub(super) fn is_secret(path: &str) -> bool {
+    let name = path.rsplit('.').next().unwrap_or(path);
+    path != "key" && crate::requests::is_credential(&name.to_ascii_lowercase())
+}
+
+/// The values of `content`. Its secrets are masked from now on, as those of recorded requests are, since programs may log them.
+fn read(content: &Content, secrets: &mut BTreeSet<Digest>) -> Values {
+    let values = values(content);
+    for text in values.iter().filter(|(path, _)| is_secret(path)).flat_map(|(_, text)| text) {
+        let digest = Digest::of(text.as_bytes());
+        if secrets.len() < SECRETS_MAX && secrets.insert(digest) {
+            crate::secrets::hide(&format!("message-{}", secrets.len()), text, false);
+        }
+    }
+    values
+}
+
+pub(super) fn values(content: &Content) -> Values {
+    Rc::new(
+        decode::payload::values(content).into_iter().map(|value| (value.path, Some(value.text))).collect(),
+    )
+}
+
+/// The first value at `path`.
+pub(super) fn value<'a>(values: &'a invariants::outcomes::Fields, path: &str) -> Option<&'a str> {
+    values.iter().find(|(own, _)| own == path)?.1.as_deref()
+}

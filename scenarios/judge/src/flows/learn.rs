@@ -1,0 +1,460 @@
+//! Learns the flows from the time without faults: which field tells messages apart, and where it turns up how often.
+
+use super::Follower;
+use super::heard::{Values, What, Write, is_secret, value};
+use super::names::{LONG, Names};
+use super::shelves::{Look, Shelf, Sort, occurrences};
+use super::totals::{Reading, Total};
+use super::trail::{Message, Naming, Topic, Trail};
+use invariants::outcomes::Fields;
+use sim::history::{Channel, Fact, Limit};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use std::time::Duration;
+
+/// The fewest messages from which a flow is learned, the number after which learning may end, and the most that are looked at.
+const SAMPLE_LEAST: usize = 4;
+const SAMPLE_ENOUGH: usize = 10;
+const SAMPLE_MOST: usize = 200;
+/// The shortest time that the effects of a sample have had.
+const LAG_LEAST_NS: u64 = 3_000_000_000;
+
+#[derive(Default)]
+pub(super) struct Lesson {
+    pub(super) flows: Vec<Flow>,
+    /// Topics, and why their messages can't be followed.
+    pub(super) unfollowed: Vec<(String, String)>,
+    /// Whether each flow had enough messages, and enough time.
+    is_ripe: bool,
+}
+
+pub(super) struct Flow {
+    pub(super) topic: String,
+    channel: Channel,
+    pub(super) producers: BTreeSet<String>,
+    brokers: BTreeSet<String>,
+    pub(super) consumers: BTreeSet<String>,
+    /// The roles whose writes are the work of its consumers.
+    pub(super) direct: BTreeSet<String>,
+    pub(super) naming: Naming,
+    /// Earlier messages were sent before all its consumers listened, and aren't owed.
+    pub(super) from_ns: u64,
+    pub(super) effects: Vec<Effect>,
+    pub(super) totals: Vec<Total>,
+    /// The places that had anything then, each with whether that included its IDs.
+    pub(super) usual: BTreeMap<String, bool>,
+}
+
+/// Where a value of each message turns up.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Effect {
+    /// The name of its shelf.
+    pub(super) name: String,
+    consumer: String,
+    /// The value's path in the message; its column and form on the shelf.
+    pub(super) path: String,
+    pub(super) column: String,
+    pub(super) form: String,
+    /// If the effect is an update, the columns that it sets: to this value, or to any.
+    state: Fields,
+    pub(super) limit: Limit,
+    pub(super) times: u64,
+    /// If only some messages have it, the path that tells them, and their values there.
+    condition: Option<(String, BTreeSet<String>)>,
+}
+
+/// What one topic is learned from.
+struct Evidence<'a> {
+    follower: &'a Follower,
+    look: &'a Look,
+    name: &'a Rc<str>,
+    topic: &'a Topic,
+    sample: Vec<&'a Message>,
+    /// Its consumers with the services that they call; and those of all flows that these lead to.
+    direct: BTreeSet<String>,
+    downstream: BTreeSet<String>,
+}
+
+impl Lesson {
+    pub(super) fn without_flows(why: String) -> Self {
+        Self { unfollowed: vec![(String::new(), why)], ..Self::default() }
+    }
+
+    pub(super) fn of(follower: &Follower, look: &Look, readings: &[Reading]) -> Self {
+        let (mut lesson, trail) = (Self { is_ripe: true, ..Self::default() }, &follower.trail);
+        for (name, topic) in trail.topics.iter().filter(|(_, topic)| !topic.consumers.is_empty()) {
+            let evidence = Evidence::of(follower, look, name, topic);
+            let flow = evidence.flow(readings);
+            lesson.is_ripe &= flow.is_ok() && evidence.sample.len() >= SAMPLE_ENOUGH;
+            match flow {
+                Ok(flow) => lesson.flows.push(flow),
+                Err(why) => lesson.unfollowed.push((name.to_string(), why)),
+            }
+        }
+        let counted = BTreeSet::from_iter(
+            lesson.flows.iter().flat_map(|flow| &flow.effects).map(|effect| effect.name.clone()),
+        );
+        for name in trail.topics.iter().filter(|(_, topic)| topic.consumers.is_empty()).map(|(name, _)| name)
+        {
+            if !counted.contains(&format!("message in {name}")) {
+                lesson.is_ripe = false;
+                lesson.unfollowed.push((
+                    name.to_string(),
+                    "no program consumes its messages: add its consumer".to_owned(),
+                ));
+            }
+        }
+        lesson.unfollowed.extend(
+            trail.unreadable.iter().map(|why| (String::new(), format!("some messages can't be read: {why}"))),
+        );
+        lesson
+    }
+
+    /// Whether it is complete, and the same as the `earlier` one.
+    pub(super) fn confirms(&self, earlier: &Self) -> bool {
+        self.is_ripe && !self.flows.is_empty() && self.facts() == earlier.facts()
+    }
+
+    pub(super) fn facts(&self) -> Vec<Fact> {
+        let unfollowed =
+            self.unfollowed.iter().cloned().map(|(topic, reason)| Fact::Unfollowed { topic, reason });
+        self.flows.iter().flat_map(Flow::facts).chain(unfollowed).collect()
+    }
+}
+
+fn listed<'a>(roles: impl IntoIterator<Item = &'a String>) -> String {
+    Vec::from_iter(roles.into_iter().map(String::as_str)).join(", ")
+}
+
+impl Flow {
+    fn facts(&self) -> Vec<Fact> {
+        let (topic, id) =
+            (&self.topic, self.naming.path.clone().filter(|_| !self.effects.is_empty()).unwrap_or_default());
+        let [producer, broker] = [&self.producers, &self.brokers].map(listed);
+        let flow = Fact::Flow { topic: topic.clone(), channel: self.channel, producer, broker, id };
+        let effects = self
+            .effects
+            .iter()
+            .map(|effect| (&effect.name, effect.consumer.clone(), effect.limit, effect.times));
+        let totals =
+            self.totals.iter().map(|total| (&total.name, listed(&self.consumers), Limit::Exactly, 0));
+        let effect = |(effect, consumer, limit, times): (&String, _, _, _)| Fact::FlowEffect {
+            topic: topic.clone(),
+            effect: effect.clone(),
+            consumer,
+            limit,
+            times,
+        };
+        [flow].into_iter().chain(effects.chain(totals).map(effect)).collect()
+    }
+}
+
+impl Effect {
+    /// Whether `message` is of the kind that has it.
+    pub(super) fn is_due(&self, message: &Message) -> bool {
+        self.condition
+            .iter()
+            .all(|(path, kinds)| value(&message.values, path).is_some_and(|kind| kinds.contains(kind)))
+    }
+
+    /// Whether `row` has the values that its update sets.
+    pub(super) fn is_done(&self, row: &Values) -> bool {
+        self.state.iter().all(|(column, set)| {
+            value(row, column).is_some_and(|own| set.as_ref().is_none_or(|set| set == own))
+        })
+    }
+}
+
+/// `roles` with all that they call, or send messages to if that `counts_too`.
+fn reached(trail: &Trail, look: &Look, mut roles: BTreeSet<String>, counts_too: bool) -> BTreeSet<String> {
+    loop {
+        let called = look.pairs.iter().filter(|(from, _)| roles.contains(from)).map(|(_, to)| to);
+        let fed = trail.topics.values().filter(|topic| counts_too && !topic.producers.is_disjoint(&roles));
+        let all = BTreeSet::from_iter(
+            called.chain(fed.flat_map(|topic| topic.consumers.keys())).chain(&roles).cloned(),
+        );
+        if all == std::mem::replace(&mut roles, all.clone()) {
+            return roles;
+        }
+    }
+}
+
+fn has_word(text: &str, word: &str) -> bool {
+    text.split(|letter: char| !letter.is_alphanumeric() && letter != '_')
+        .any(|own| own.eq_ignore_ascii_case(word))
+}
+
+impl<'a> Evidence<'a> {
+    fn of(follower: &'a Follower, look: &'a Look, name: &'a Rc<str>, topic: &'a Topic) -> Self {
+        let trail = &follower.trail;
+        let from_ns = topic.consumers.values().copied().max().unwrap_or(0);
+        // A program that ends while its stores start may take a message with it.
+        let exits = crate::programs::exits(Duration::ZERO).into_iter();
+        let exits = exits.filter(|exit| topic.consumers.contains_key(trail.role(exit.node)));
+        let calm_ns = exits.filter_map(|exit| u64::try_from(exit.at.as_nanos()).ok()).fold(from_ns, u64::max);
+        // The longer it takes, the longer effects may take, as those of a consumer that collects batches.
+        let until_ns =
+            look.from_ns.saturating_sub(LAG_LEAST_NS.max(look.from_ns.saturating_sub(from_ns) / 3));
+        let since = |from_ns: u64| {
+            let is_in = |one: &&Message| {
+                one.topic == *name && (from_ns..until_ns).contains(&one.sent_ns) && !one.receivers.is_empty()
+            };
+            Vec::from_iter(trail.messages.iter().filter(is_in).take(SAMPLE_MOST))
+        };
+        let sample =
+            Some(since(calm_ns)).filter(|calm| calm.len() >= SAMPLE_LEAST).unwrap_or_else(|| since(from_ns));
+        let [direct, downstream] =
+            [false, true].map(|all| reached(trail, look, topic.consumers.keys().cloned().collect(), all));
+        Self { follower, look, name, topic, sample, direct, downstream }
+    }
+
+    fn flow(&self, readings: &[Reading]) -> Result<Flow, String> {
+        if self.sample.len() < SAMPLE_LEAST {
+            return Err(format!(
+                "fewer than {SAMPLE_LEAST} of its messages passed before the faults: let its producer send more often"
+            ));
+        }
+        let (mut effects, mut usual, mut uneven) =
+            (BTreeMap::<&String, (_, Effect)>::new(), BTreeMap::new(), None);
+        usual.extend(
+            self.look
+                .shelves
+                .iter()
+                .filter(|(_, shelf)| !shelf.rows.is_empty())
+                .map(|(name, _)| (name.clone(), false)),
+        );
+        let paths = self.distinct_paths();
+        for (order, path) in paths.iter().enumerate() {
+            let mut names = Names::default();
+            (0..)
+                .zip(&self.sample)
+                .for_each(|(index, one)| names.add(value(&one.values, path).unwrap_or_default(), index));
+            for (name, shelf) in
+                self.look.shelves.iter().filter(|(_, shelf)| shelf.sort != Sort::Topic(self.name.clone()))
+            {
+                for ((column, form), found) in occurrences(shelf, &names, |_, _| true) {
+                    let counts =
+                        self.sample.iter().map(|one| found.get(value(&one.values, path).unwrap_or_default()));
+                    let counts = Vec::from_iter(counts.map(|count| count.copied().unwrap_or(0)));
+                    if found.len() < SAMPLE_LEAST.min(self.sample.len() / 2) {
+                        continue;
+                    }
+                    usual.insert(name.clone(), true);
+                    let spot = Effect {
+                        name: name.clone(),
+                        path: path.clone(),
+                        column: column.to_owned(),
+                        form,
+                        ..Effect::blank()
+                    };
+                    match self.effect(spot, shelf, &names, &counts) {
+                        Ok(Some((is_named, effect))) => {
+                            let rank = (!is_named, order);
+                            effects.extend(
+                                effects
+                                    .get(name)
+                                    .is_none_or(|(best, _)| rank < *best)
+                                    .then_some((name, (rank, effect))),
+                            );
+                        }
+                        Ok(None) => {}
+                        Err(why) => uneven = uneven.or(Some((name, why))),
+                    }
+                }
+            }
+        }
+        let mut effects = Vec::from_iter(effects.into_values().map(|(_, effect)| effect));
+        let is_log = |effect: &Effect| self.look.shelves[&effect.name].sort == Sort::Log;
+        if !effects.iter().all(is_log) {
+            effects.retain(|effect| !is_log(effect));
+        }
+        if let Some((_, why)) = uneven.filter(|(name, _)| effects.iter().all(|effect| effect.name != **name))
+        {
+            return Err(why);
+        }
+        self.complete(effects, usual, &paths, readings)
+    }
+
+    fn complete(
+        &self,
+        effects: Vec<Effect>,
+        usual: BTreeMap<String, bool>,
+        paths: &[String],
+        readings: &[Reading],
+    ) -> Result<Flow, String> {
+        let (Topic { channel, producers, brokers, consumers, .. }, trail) =
+            (self.topic, &self.follower.trail);
+        let path = paths
+            .iter()
+            .find(|path| effects.iter().any(|effect| effect.path == **path))
+            .or(paths.first())
+            .cloned();
+        let is_derived = trail.topics.iter().any(|(name, other)| {
+            name != self.name && producers.iter().any(|role| other.consumers.contains_key(role))
+        });
+        let mut flow = Flow {
+            topic: self.name.to_string(),
+            channel: *channel,
+            producers: producers.clone(),
+            brokers: brokers.clone(),
+            consumers: consumers.keys().cloned().collect(),
+            direct: self.direct.clone(),
+            naming: Naming { path, is_derived },
+            from_ns: consumers.values().copied().max().unwrap_or(0),
+            effects,
+            totals: Vec::new(),
+            usual,
+        };
+        flow.totals = Total::learn(trail, &flow, self.look, readings);
+        if flow.effects.iter().any(|effect| effect.limit != Limit::AtMost) || !flow.totals.is_empty() {
+            return Ok(flow);
+        }
+        let unread = String::from_iter(self.look.unread.iter().map(|why| format!("; {why}")));
+        Err(format!(
+            "no row, key, file, call or message has a value that tells its messages apart, and no total moves with them: \
+             let {} store each message's ID{unread}",
+            listed(consumers.keys())
+        ))
+    }
+
+    /// The paths at which each message of the sample has a value of its own, the likeliest ID first.
+    fn distinct_paths(&self) -> Vec<String> {
+        let values = |path: &str| {
+            BTreeSet::from_iter(
+                self.sample.iter().filter_map(|one| value(&one.values, path)).filter(|text| !text.is_empty()),
+            )
+        };
+        let paths = BTreeSet::from_iter(self.sample[0].values.iter().map(|(path, _)| path));
+        let mut paths =
+            Vec::from_iter(paths.into_iter().filter(|path| values(path).len() == self.sample.len()).cloned());
+        // Times and amounts have no letters, and an ID that the team has named so beats one that its library adds.
+        paths.sort_by_cached_key(|path| {
+            let is_token = values(path)
+                .iter()
+                .all(|text| text.len() >= LONG && text.contains(char::is_alphabetic) && !text.contains(':'));
+            (is_secret(path), !path.to_ascii_lowercase().ends_with("id"), !is_token, path.len())
+        });
+        paths
+    }
+
+    /// The writes of the roles that `count` to `shelf`.
+    fn writes(&self, shelf: &'a Shelf, counts: &'a BTreeSet<String>) -> impl Iterator<Item = &'a Write> {
+        let follower = self.follower;
+        follower.backlog.iter().flatten().filter_map(move |heard| match &heard.what {
+            What::Write(write)
+                if Some(&write.object) == shelf.object.as_ref()
+                    && counts.contains(follower.trail.role(heard.client)) =>
+            {
+                Some(&**write)
+            }
+            _ => None,
+        })
+    }
+
+    /// The effect at `spot`, where the messages of the sample are so often, and whether statements name its column. `None` if
+    /// it isn't the work of their consumers.
+    fn effect(
+        &self,
+        spot: Effect,
+        shelf: &Shelf,
+        names: &Names,
+        counts: &[u64],
+    ) -> Result<Option<(bool, Effect)>, String> {
+        let writes = Vec::from_iter(self.writes(shelf, &self.downstream));
+        let written = BTreeSet::from_iter(
+            writes.iter().flat_map(|write| names.find(&write.text)).map(|(name, _)| name),
+        );
+        let present = counts.iter().filter(|count| **count > 0).count();
+        // A serial column has the same numbers as a producer that counts.
+        let is_chance = !spot.form.is_empty() && !writes.is_empty() && written.len() < present;
+        if shelf.writers.is_disjoint(&self.downstream) || is_chance {
+            return Ok(None);
+        }
+        let is_update = !writes.is_empty() && writes.iter().all(|write| write.is_update);
+        let state = if is_update { self.state(&spot, shelf, names, &writes) } else { Fields::new() };
+        if state.is_empty()
+            && (is_update || !shelf.writers.is_subset(&self.downstream) && shelf.sort == Sort::Table)
+        {
+            return Ok(None);
+        }
+        let condition = match self.condition(counts) {
+            _ if present == counts.len() => None,
+            None if !spot.form.is_empty() && 2 * present < counts.len() || shelf.sort == Sort::Log => {
+                return Ok(None);
+            }
+            None => {
+                let (name, all) = (&spot.name, counts.len());
+                return Err(format!(
+                    "even without faults, only {present} of {all} messages have their {name}, and none of their fields says which"
+                ));
+            }
+            condition => condition,
+        };
+        let times = BTreeSet::from_iter(counts.iter().copied().filter(|count| *count > 0));
+        // Whoever consumes it may recognise a repeat.
+        let is_consumed = matches!(&shelf.sort, Sort::Topic(name) if !self.follower.trail.topics[name].consumers.is_empty());
+        let (limit, times) =
+            match (shelf.writers.is_disjoint(&self.direct), times.len() == 1 && !is_consumed && !is_update) {
+                (true, false) => return Ok(None),
+                (false, false) => (Limit::AtLeast, 1),
+                (is_later, true) => (
+                    if is_later { Limit::AtMost } else { Limit::Exactly },
+                    times.first().copied().unwrap_or(1),
+                ),
+            };
+        let own = Vec::from_iter(self.topic.consumers.keys().filter(|role| shelf.writers.contains(*role)));
+        let consumer = if own.is_empty() { listed(self.topic.consumers.keys()) } else { listed(own) };
+        let is_named = writes.iter().any(|write| {
+            has_word(
+                write.text.to_ascii_lowercase().split("returning").next().unwrap_or_default(),
+                &spot.column,
+            )
+        });
+        Ok(Some((is_named, Effect { consumer, state, limit, times, condition, ..spot })))
+    }
+
+    /// The columns that the `updates` of a consumer set in each row of the sample.
+    fn state(&self, spot: &Effect, shelf: &Shelf, names: &Names, updates: &[&Write]) -> Fields {
+        let has_id = |row: &&Values| {
+            value(row, &spot.column)
+                .is_some_and(|text| names.in_value(text).iter().any(|(_, form)| *form == spot.form))
+        };
+        let rows = Vec::from_iter(shelf.rows.iter().map(|(row, _)| row).filter(has_id));
+        let assigned = |update: &&Write| {
+            update.text.to_ascii_lowercase().split("where").next().unwrap_or_default().to_owned()
+        };
+        let assigned = Vec::from_iter(updates.iter().take(SAMPLE_MOST).map(assigned));
+        let columns = rows.first().into_iter().flat_map(|row| row.iter().map(|(column, _)| column));
+        let set = columns
+            .filter(|column| **column != spot.column && assigned.iter().any(|text| has_word(text, column)));
+        let state = |column: &String| {
+            let values = rows.iter().map(|row| value(row, column)).collect::<Option<BTreeSet<_>>>()?;
+            // A count of attempts is 1 without faults, and another number is no harm.
+            let is_fixed = |text: &&&str| values.len() == 1 && text.parse::<f64>().is_err();
+            Some((column.clone(), values.first().filter(is_fixed).map(|text| (*text).to_owned())))
+        };
+        set.filter_map(state).collect()
+    }
+
+    /// The path whose value says whether a message has an effect that those of the sample have so often, and those values.
+    fn condition(&self, counts: &[u64]) -> Option<(String, BTreeSet<String>)> {
+        self.sample[0].values.iter().find_map(|(path, _)| {
+            let mut kinds = BTreeMap::<_, BTreeSet<bool>>::new();
+            for (message, count) in self.sample.iter().zip(counts) {
+                kinds.entry(value(&message.values, path)?).or_default().insert(*count > 0);
+            }
+            // With more kinds, any field would explain it.
+            let explains =
+                kinds.len() * 3 <= counts.len() && kinds.values().all(|outcomes| outcomes.len() == 1);
+            kinds.retain(|_, outcomes| outcomes.contains(&true));
+            explains.then(|| (path.clone(), kinds.into_keys().map(str::to_owned).collect()))
+        })
+    }
+}
+
+impl Effect {
+    fn blank() -> Self {
+        let (name, consumer, path, column, form, state, times, condition) = Default::default();
+        Self { name, consumer, path, column, form, state, limit: Limit::Any, times, condition }
+    }
+}
