@@ -6,6 +6,7 @@ pub mod delivery;
 pub mod errors;
 pub mod isolation;
 pub mod jobs;
+mod late;
 pub mod leaks;
 pub mod leases;
 mod log;

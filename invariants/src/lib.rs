@@ -58,6 +58,7 @@
 //!
 //! Laws use no clock, I/O or randomness.
 
+pub mod accepted;
 mod bounds;
 mod damage;
 pub mod effects;

@@ -161,6 +161,11 @@ impl Violations {
         self.0.is_empty()
     }
 
+    /// Whether there is none of another shape.
+    pub(crate) fn are_all(&self, shape: &str) -> bool {
+        self.0.iter().all(|one| one.violation.shape == shape)
+    }
+
     /// The violations, with the number of further victims.
     pub(crate) fn into_vec(self) -> Vec<Violation> {
         let summary = |Gathered { mut violation, victims, shown }: Gathered| {

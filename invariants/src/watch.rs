@@ -1,5 +1,6 @@
 //! Checks all laws on one history, during the run or afterwards.
 
+use crate::accepted::Accepted;
 use crate::bounds::Damage;
 use crate::run_error::RunErrors;
 use crate::{Finding, Invariant, Law, Outcome, Verdict, laws_of, recovers};
@@ -20,6 +21,7 @@ impl Finding {
 pub struct Watch {
     damage: Damage,
     laws: Vec<(&'static Law, Box<dyn Invariant>)>,
+    accepted: Accepted,
     ended: bool,
     /// Whether the plan's faults are stalls, and no thread has stalled yet.
     lacks_stalls: bool,
@@ -32,7 +34,8 @@ impl Watch {
         let laws = laws_of(&plan.stack).map(|law| (law, law.begin(plan))).collect();
         let lacks_stalls = !plan.faults.is_empty()
             && plan.faults.iter().all(|fault| matches!(fault.inject, Inject::Stall(_)));
-        Self { damage: Damage::new(plan), laws, ended: false, lacks_stalls, errors: RunErrors::new(plan) }
+        let (damage, accepted) = (Damage::new(plan), Accepted::of(plan));
+        Self { damage, laws, accepted, ended: false, lacks_stalls, errors: RunErrors::new(plan) }
     }
 
     /// Reads consecutive events, in the order of the history.
@@ -46,9 +49,12 @@ impl Watch {
         self.ended |= events.iter().any(|event| matches!(event.fact, Fact::End { .. }));
     }
 
-    /// The laws that are broken so far, whatever follows.
+    /// The laws that are broken so far, whatever follows. Of a law with accepted violations, only the end can tell that.
     pub fn broken(&self) -> impl Iterator<Item = &'static Law> {
-        self.laws.iter().filter(|(_, invariant)| invariant.broken()).map(|(law, _)| *law)
+        self.laws
+            .iter()
+            .filter(|(law, invariant)| invariant.broken() && !self.accepted.names(law))
+            .map(|(law, _)| *law)
     }
 
     /// Why the run says nothing about the system from some time on, such as a limit of hogwash.
@@ -59,11 +65,11 @@ impl Watch {
     /// Each law's finding, in the order of [`laws_of`]. If the run was cut off (no [`Fact::End`]), no law can
     /// be found to hold. After an [error](Self::error), only earlier violations count.
     pub fn finish(self) -> Vec<(&'static Law, Finding)> {
-        let Self { damage, laws, ended, lacks_stalls, errors } = self;
+        let Self { damage, laws, accepted, ended, lacks_stalls, errors } = self;
         let finish = |(law, invariant): (&'static Law, Box<dyn Invariant>)| {
-            let cut_off = !ended && !invariant.broken();
-            let (remark, mut outcome) = (invariant.remark(), invariant.finish());
-            if cut_off {
+            let is_broken = invariant.broken();
+            let (remark, mut outcome) = accepted.finish(law, invariant);
+            if !ended && (!is_broken || accepted.names(law) && outcome.violations.is_empty()) {
                 outcome.violations.clear();
                 outcome.unknown = Some("the run was cut off".to_owned());
             }
@@ -90,8 +96,8 @@ pub fn check<'a>(law: &Law, plan: &Plan, events: impl IntoIterator<Item = &'a Ev
         damage.observe(event);
         invariant.observe(event);
     }
-    let remark = invariant.remark();
-    finding(law, invariant.finish(), remark, &damage)
+    let (remark, outcome) = Accepted::of(plan).finish(law, invariant);
+    finding(law, outcome, remark, &damage)
 }
 
 /// Turns a law's outcome into a verdict, given the faults that happened.

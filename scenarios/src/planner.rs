@@ -207,6 +207,13 @@ fn apply(
         }
         let name = if name == "start-date" && stack.setting(name).is_none() { START_DATE } else { name };
         check_override(stack, name, value)?;
+        if name == invariants::accepted::SETTING {
+            let wrong = |what| ScenarioError::Set {
+                argument: format!("{name}={value}"),
+                reason: format!("it needs {what}"),
+            };
+            invariants::accepted::check(value).map_err(wrong)?;
+        }
         check_role(stack, name, value, base)?;
         settings.insert(name.to_owned(), value.clone());
     }

@@ -19,6 +19,14 @@ pub type Task<T = ()> = Pin<Box<dyn Future<Output = T> + Send>>;
 /// What a [`Stack`] has [prepared](Stack::prepare) for one run.
 pub type Prepared = Arc<dyn Any + Send + Sync>;
 
+/// Makes this run's drain longer, so that [`Stack::drained`] can tell what is late from what is lost. Does nothing in the
+/// live world.
+#[cfg_attr(live, expect(unused_variables, reason = "the live world has no drain"))]
+pub fn prolong_drain(by: std::time::Duration) {
+    #[cfg(not(live))]
+    crate::simulated::world::prolong_drain(by);
+}
+
 /// A service under test: its roles, what each runs, and what clients do.
 ///
 /// Keep no state in this type, since one value serves many worlds at once. State belongs to the processes and

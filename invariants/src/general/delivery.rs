@@ -2,6 +2,7 @@
 
 mod messages;
 
+pub use super::log::AS_DOCUMENTED;
 use crate::ids::IdSet;
 use crate::names::{Names, Stamp};
 use crate::table::Table;

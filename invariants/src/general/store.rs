@@ -305,10 +305,11 @@ impl Invariant for Store {
             Fact::FaultStart { fault, .. } => self.lag.begun(event.at_ns, *fault),
             Fact::FaultEnd { fault } => self.lag.ended(event.at_ns, *fault),
             Fact::Healed {} => self.healed = true,
+            Fact::Late { keys: true, .. } => super::late::report(event, &self.names, &mut self.violations),
             Fact::End { .. } => {
                 self.settle_missed(event.at_ns);
                 // A lost write breaks the history of revisions too, and is one failure.
-                if self.violations.is_empty() {
+                if self.violations.are_all(super::late::SHAPE) {
                     self.revisions.report(&self.names, &mut self.violations);
                 }
             }

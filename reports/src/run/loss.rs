@@ -16,6 +16,8 @@ pub(crate) fn is_about_messages(fact: &Fact) -> bool {
             | Fact::Empty { .. }
             | Fact::Append { .. }
             | Fact::Fetch { .. }
+            | Fact::Scan { .. }
+            | Fact::Retain { .. }
             | Fact::Contents { .. }
             | Fact::Remove { .. }
             | Fact::Removed { .. }
@@ -131,7 +133,9 @@ impl<'a> Trail<'a> {
                 Fact::Append { id, position, replica } if is_of_queue.contains(id) => {
                     trail.read(at_ns, replica, &[Entry::new(*position, *id)]);
                 }
-                Fact::Fetch { queue, replica, entries } if *queue == message.queue => {
+                Fact::Fetch { queue, replica, entries } | Fact::Scan { queue, replica, entries, .. }
+                    if *queue == message.queue =>
+                {
                     trail.read(at_ns, replica, entries)
                 }
                 Fact::Contents { queue, replica, entries, .. } if *queue == message.queue => {

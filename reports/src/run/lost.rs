@@ -2,6 +2,8 @@
 
 use super::analysis::{Analysis, Subject, Topic};
 use super::loss::Trail;
+use invariants::delivery::{AS_DOCUMENTED, LAW};
+use scenarios::expectation::Judgement;
 
 pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     let mut found = Analysis::new("first-loss", Topic::Harm, "The first loss");
@@ -19,6 +21,11 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     // Otherwise its violation tells as much.
     if !trail.sightings.is_empty() {
         found.line("", trail.sentence());
+    }
+    let is_unexpected = run.summary.judgements.get(LAW.name) == Some(&Judgement::Unexpected);
+    if is_unexpected && run.broken.iter().any(|one| one.shape.ends_with(AS_DOCUMENTED)) {
+        let key = format!("accept = \"{}: {AS_DOCUMENTED}\"", LAW.name);
+        found.line("accept", format!("if the documented loss is fine, add to `[workload]`: {key}"));
     }
     found.lead = Some(trail.sentence());
     found

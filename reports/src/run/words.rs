@@ -210,7 +210,7 @@ fn of_replicas(fact: &Fact) -> String {
         Fact::Append { id, position, replica } => {
             format!("{replica} has put message {id} at position {position}")
         }
-        Fact::Fetch { queue, replica, entries } => {
+        Fact::Fetch { queue, replica, entries } | Fact::Scan { queue, replica, entries, .. } => {
             format!("reads {} of {queue} from {replica}", messages(entries.len()))
         }
         Fact::Contents { queue, replica, entries, .. } => {
@@ -218,6 +218,26 @@ fn of_replicas(fact: &Fact) -> String {
         }
         Fact::Remove { id } => format!("allows the removal of message {id}"),
         Fact::Removed { id } => format!("knows that message {id} is removed"),
+        Fact::Retain { id } => format!("knows that message {id} isn't removed"),
+        Fact::PublishIf { id, subject, last } => {
+            format!("wants message {id} stored only if the last of {subject} is at position {last}")
+        }
+        Fact::Mismatch { id, last, .. } => {
+            format!("is refused message {id}, since the last of its subject is at position {last}")
+        }
+        Fact::Reject { id, .. } => format!("is refused message {id}"),
+        Fact::Batch { id, first } => format!("adds message {id} to the batch of {first}"),
+        Fact::Watermark { queue, replica, position, .. } => {
+            format!("{replica} has the high watermark {position} for {queue}")
+        }
+        Fact::Handover {} => "asks for another leader or other replicas".to_owned(),
+        Fact::Retake { id } => format!("knows that an unanswered pull had taken message {id}"),
+        Fact::Late { what, by_ns, .. } => {
+            format!("finds that {what}, late by {}", sim::duration_text::readable(*by_ns))
+        }
+        Fact::Unsynced { since_ns } => {
+            format!("has unsynced data from {} on", sim::duration_text::readable(*since_ns))
+        }
         Fact::Caveat { queue, text, .. } => format!("knows of {queue}: {text}"),
         Fact::Skip { what, why } => format!("doesn't test {what}, since {why}"),
         Fact::Propose { id, .. } => format!("sends request {id}"),

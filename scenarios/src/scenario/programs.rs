@@ -69,11 +69,15 @@ pub(super) fn checked(section: &Section<'_>, key: &str, setting: &Setting) -> Op
     let value = section.raw(key)?;
     let text = match value.get_ref() {
         DeValue::Table(table) => assignments(table),
-        DeValue::Array(items) if [DESCRIPTION, ALLOW_PANICS].contains(&setting.name) => items
-            .iter()
-            .map(|item| plain(item.get_ref()))
-            .collect::<Result<Vec<_>, _>>()
-            .map(|paths| paths.join("\n")),
+        DeValue::Array(items)
+            if [DESCRIPTION, ALLOW_PANICS, invariants::accepted::SETTING].contains(&setting.name) =>
+        {
+            items
+                .iter()
+                .map(|item| plain(item.get_ref()))
+                .collect::<Result<Vec<_>, _>>()
+                .map(|paths| paths.join("\n"))
+        }
         DeValue::Array(items) if matches!(setting.kind, SettingKind::Text) => {
             let of_file = |text: &str| {
                 if setting.name == VOLUMES { section.log.path_of(text) } else { text.to_owned() }
@@ -82,7 +86,11 @@ pub(super) fn checked(section: &Section<'_>, key: &str, setting: &Setting) -> Op
         }
         other => plain(other),
     };
-    match text.and_then(|text| setting.check(&text).map(|()| text).map_err(Wrong::expected)) {
+    let check = |text: &str| match setting.name {
+        invariants::accepted::SETTING => invariants::accepted::check(text),
+        _ => setting.check(text),
+    };
+    match text.and_then(|text| check(&text).map(|()| text).map_err(Wrong::expected)) {
         Ok(text) => Some(of_file(setting, text, section.log)),
         Err(wrong) => {
             section.wrong(key, value, wrong);

@@ -2,6 +2,7 @@
 
 use super::lines::is_nobody_served;
 use super::operations::{Caller, LAST_CLIENT};
+use super::patience::Patience;
 use super::settings::{Endpoint, LAST_KEY, Settings};
 use super::{Connection, Protocol, Trouble, Why, leader, messages, reread, staying, transactions, value};
 use sim::history::{Digest, Fact, FailureKind, Id};
@@ -127,7 +128,7 @@ async fn read(
     }
 }
 
-/// Waits until a write succeeds and all replicas have equal data, for `workload.converge` at most. Then their
+/// Waits until a write succeeds and all replicas have equal data, or until their time is over. Then their
 /// data is recorded. Without built-in clients, waits until a program's request was answered, if there are any.
 pub fn drained(deployment: Arc<Deployment>) -> Task<bool> {
     Box::pin(async move {
@@ -168,15 +169,18 @@ async fn has_drained(id: Id, settings: Settings) -> bool {
     if !is_served || settings.protocol.is_broker() || settings.levels.is_some() {
         return is_served;
     }
-    let mut reported = None;
+    let (mut reported, mut patience, mut is_spent) = (None, Patience::new(&settings), false);
     loop {
         let is_late = begun.elapsed() > settings.converge;
-        let agreement = agree(&settings.replicas, is_late).await;
+        let agreement = agree(&settings.replicas, is_spent).await;
         // A silent replica takes seconds to ask, and the drain may end before the next round does.
         let is_late = is_late || settings.is_spread && begun.elapsed() > settings.converge;
         match agreement {
-            Ok(true) => return true,
-            Ok(false) => {}
+            Ok(true) => {
+                patience.record("the replicas agreed", patience.late_by().filter(|_| !is_spent));
+                return true;
+            }
+            Ok(false) => is_spent = patience.is_spent(begun.elapsed()),
             Err(why) if is_late && reported.as_ref() != Some(&why) => {
                 record(Fact::Note { text: why.clone() });
                 reported = Some(why);
@@ -184,7 +188,8 @@ async fn has_drained(id: Id, settings: Settings) -> bool {
             Err(_) => {}
         }
         // A round is dear if each write has left a key.
-        sleep(if settings.writes_per_key > 0 { PAUSE.max(begun.elapsed() / 2) } else { PAUSE }).await;
+        let pause = if settings.writes_per_key > 0 { PAUSE.max(begun.elapsed() / 2) } else { PAUSE };
+        sleep(if is_spent { PAUSE } else { patience.pause(pause) }).await;
     }
 }
 

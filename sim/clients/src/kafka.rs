@@ -11,12 +11,14 @@ pub(super) use topic::read_replicas;
 use super::leader::Leader;
 use super::leader::{Replica, Standing};
 use super::messages::{self, Place};
-use super::mix::Repertoire;
+use super::mix::{self, Repertoire};
 use super::settings::{Endpoint, Settings};
 use super::{About, Broker, Delivery, QUEUE, Trouble, value};
 use records::Producer;
-use requests::{Link, Metadata, OFFSET_OUT_OF_RANGE, PRODUCER_FORGOTTEN, trouble};
-use sim::history::{Entry, Fact, Id};
+use requests::{Fetched, Link, Metadata, OFFSET_OUT_OF_RANGE, PRODUCER_FORGOTTEN, trouble};
+use sim::history::{Entry, Fact, Id, Lag};
+use sim::node::record;
+use sim::time::Instant;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -45,6 +47,8 @@ struct Known {
     /// The highest confirmed offset, and the offset before which records may be deleted.
     top: u64,
     deleted_before: u64,
+    /// The highest offset that a replica has named as its first.
+    first: u64,
     /// The idempotent producers that wait for a message, and those whose message has no answer yet.
     idle: Vec<Producer>,
     busy: BTreeMap<Id, Producer>,
@@ -231,14 +235,15 @@ impl Connection {
         let link = self.link(&leader).await?;
         // The retry of an idempotent producer adds no copy, so it is no further publication.
         let mut producer = known(partition, |it| it.busy.get(&id).copied());
-        if producer.is_none() {
-            if is_idempotent {
-                let idle = match known(partition, |it| it.idle.pop()) {
-                    Some(idle) => idle,
-                    None => link.new_producer().await?.map_err(trouble)?,
-                };
-                producer = Some(known(partition, |it| *it.busy.entry(id).or_insert(idle)));
-            }
+        let is_new = producer.is_none() || !messages::is_sent(id);
+        if producer.is_none() && is_idempotent {
+            let idle = match known(partition, |it| it.idle.pop()) {
+                Some(idle) => idle,
+                None => link.new_producer().await?.map_err(trouble)?,
+            };
+            producer = Some(known(partition, |it| *it.busy.entry(id).or_insert(idle)));
+        }
+        if is_new {
             messages::send(id, &queue(partition));
         }
         let time_ms = i64::try_from(sim::time::wall_now().as_millis()).unwrap_or(i64::MAX);
@@ -252,23 +257,62 @@ impl Connection {
             Err(code) if PRODUCER_FORGOTTEN.contains(&code) => drop(it.busy.remove(&id)),
             Err(_) => {}
         });
+        if let Some(ground) = answer.err().and_then(requests::ground).filter(|_| is_new) {
+            messages::reject(id, ground);
+        }
         Ok(answer.map_err(trouble)?.map(|position| Place { position, replica: leader.node }))
     }
 
-    /// Reads from `offset` on at `broker`, which waits up to `wait_ms` for a message, and records that.
+    /// Reads from `offset` on at `broker`, which waits up to `wait_ms` for a message, and records all that it says.
     async fn read(
         &mut self,
         broker: &Endpoint,
         partition: i32,
         offset: u64,
         wait_ms: i32,
+        lag: Lag,
     ) -> requests::Answer<Vec<(u64, String)>> {
+        let asked = Instant::now();
         let answer = self.link(broker).await?.fetch(partition, offset, FETCH_BYTES, wait_ms).await?;
-        if let Some(records) = answer.as_ref().ok().filter(|records| !records.is_empty()) {
-            let entries = self.entries(records);
-            sim::node::record(Fact::Fetch { queue: queue(partition), replica: broker.node.clone(), entries });
+        let (replica, took_ns) = (|| broker.node.clone(), messages::took_ns(asked));
+        let scan = |from, to, entries, lag| {
+            record(Fact::Scan {
+                queue: queue(partition),
+                replica: replica(),
+                from,
+                to,
+                entries,
+                took_ns,
+                lag,
+            });
+        };
+        let knows_committed = !self.settings.has_option("acks-1");
+        if !knows_committed {
+            mix::skip("high watermarks", "with `acks=1`, a confirmed message needn't be committed");
         }
-        Ok(answer)
+        match &answer {
+            Ok(Fetched { records, first, watermark }) => {
+                if !records.is_empty() || knows_committed && watermark.is_some_and(|end| offset < end) {
+                    let last = records.iter().map(|(own, _)| *own).max().unwrap_or(offset);
+                    scan(offset, last, self.entries(records), lag);
+                }
+                if let Some(first) = first.filter(|first| known(partition, |it| it.first < *first)) {
+                    let before = known(partition, |it| std::mem::replace(&mut it.first, first));
+                    scan(before, first - 1, Vec::new(), Lag::None);
+                }
+                if let Some(position) = watermark.filter(|_| knows_committed) {
+                    record(Fact::Watermark {
+                        queue: queue(partition),
+                        replica: replica(),
+                        position,
+                        took_ns,
+                    });
+                }
+            }
+            Err(OFFSET_OUT_OF_RANGE) if knows_committed => scan(offset, offset, Vec::new(), lag),
+            Err(_) => {}
+        }
+        Ok(answer.map(|fetched| fetched.records))
     }
 
     fn entries(&self, records: &[(u64, String)]) -> Vec<Entry> {
@@ -280,7 +324,7 @@ impl Connection {
 
     async fn refill(&mut self, partition: i32) -> Result<(), Trouble> {
         let (leader, position) = (self.leader(partition).await?, known(partition, |it| it.position));
-        match self.read(&leader, partition, position, 0).await? {
+        match self.read(&leader, partition, position, 0, Lag::Follower).await? {
             Ok(records) => known(partition, |it| it.fetched = records.into()),
             // As with `auto.offset.reset=earliest`.
             Err(OFFSET_OUT_OF_RANGE) => {

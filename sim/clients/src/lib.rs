@@ -29,6 +29,7 @@ mod mysql;
 mod nats;
 mod operations;
 mod passwords;
+mod patience;
 pub mod poison;
 mod pool;
 mod postgres;

@@ -1,12 +1,14 @@
 //! The workload of brokers: all clients publish, one consumer lags behind them and sometimes fails, and a final drain takes the rest.
 
 use super::operations::{Ask, Caller};
+use super::patience::Patience;
 use super::pool::Pool;
 use super::settings::{Retention, Settings};
 use super::{Connection, Trouble, Why, value};
-use sim::history::{Digest, Entry, Fact, Id};
+use sim::history::{Digest, Entry, Fact, Ground, Id};
 use sim::node::record;
 use sim::task::JoinHandle;
+use sim::text::counted;
 use sim::time::{Instant, sleep, timeout};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -26,12 +28,17 @@ pub(super) struct Place {
 }
 
 /// A message that was sent.
+#[derive(Default)]
 pub(super) struct Sent {
     queue: String,
     /// The highest position that was confirmed before, and its own.
     after: u64,
     position: Option<u64>,
-    is_removable: bool,
+    /// The attempts that weren't refused.
+    copies: u32,
+    /// How many requests or limits may remove it, and whether one surely has.
+    removals: u32,
+    is_removed: bool,
 }
 
 impl Sent {
@@ -46,15 +53,24 @@ struct Shared {
     /// When the consumer takes its next messages: one for each confirmation.
     due: VecDeque<Instant>,
     confirmed: BTreeSet<Id>,
-    /// Those that the consumer has handled, or that may be removed.
     handled: BTreeSet<Id>,
     sent: BTreeMap<Id, Sent>,
     /// By queue, its highest confirmed position.
     queues: BTreeMap<String, u64>,
     /// The confirmed positions, in the order of their confirmation.
     places: Vec<Entry>,
+    /// Whether a log has given a position away again, so that it has surely lost a message.
+    is_rewound: bool,
     consumer: Option<JoinHandle<()>>,
     syncing: BTreeSet<String>,
+}
+
+impl Shared {
+    /// The number of confirmed messages that the consumer must still get.
+    fn missing(&self) -> usize {
+        let is_kept = |id: &&Id| self.sent.get(id).is_none_or(|sent| sent.removals == 0);
+        self.confirmed.difference(&self.handled).filter(is_kept).count()
+    }
 }
 
 thread_local! {
@@ -88,13 +104,34 @@ pub(super) fn send(id: Id, queue: &str) {
     record(Fact::Publish { id, queue: queue.to_owned() });
     SHARED.with_borrow_mut(|shared| {
         let after = *shared.queues.entry(queue.to_owned()).or_default();
-        let new = || Sent { queue: queue.to_owned(), after, position: None, is_removable: false };
-        shared.sent.entry(id).or_insert_with(new);
+        let new = Sent { queue: queue.to_owned(), after, ..Sent::default() };
+        shared.sent.entry(id).or_insert(new).copies += 1;
     });
 }
 
+/// Records that the broker has refused the attempt that was sent last.
+pub(super) fn reject(id: Id, ground: Ground) {
+    record(Fact::Reject { id, ground });
+    SHARED.with_borrow_mut(|shared| shared.sent.get_mut(&id).into_iter().for_each(|sent| sent.copies -= 1));
+}
+
+/// Whether an attempt to publish message `id` may have been stored.
 pub(super) fn is_sent(id: Id) -> bool {
-    SHARED.with_borrow(|shared| shared.sent.contains_key(&id))
+    SHARED.with_borrow(|shared| shared.sent.get(&id).is_some_and(|sent| sent.copies > 0))
+}
+
+pub(super) fn is_handled(id: Id) -> bool {
+    SHARED.with_borrow(|shared| shared.handled.contains(&id))
+}
+
+/// The confirmed positions, in the order of their confirmation.
+pub(super) fn places() -> Vec<Entry> {
+    SHARED.with_borrow(|shared| shared.places.clone())
+}
+
+/// The time since `asked`, for a fact.
+pub(super) fn took_ns(asked: Instant) -> u64 {
+    Instant::now().as_nanos() - asked.as_nanos()
 }
 
 /// Records that the broker has confirmed message `id`.
@@ -105,6 +142,7 @@ pub(super) fn confirm(id: Id, place: Option<Place>, settings: &Settings) {
         shared.due.push_back(Instant::now() + settings.queue.lag);
         if let (Some(Place { position, .. }), Some(sent)) = (&place, shared.sent.get_mut(&id)) {
             sent.position = Some(*position);
+            shared.is_rewound |= 0 < sent.after && *position <= sent.after;
             shared.queues.entry(sent.queue.clone()).and_modify(|top| *top = (*top).max(*position));
             shared.places.push(Entry::new(*position, id));
         }
@@ -121,25 +159,45 @@ pub(super) fn confirmed_lately(age: usize) -> Option<Entry> {
 
 /// Records that the broker may remove message `id`, so that nobody waits for it.
 pub(super) fn allow_removal_of(id: Id) {
-    let is_new = SHARED.with_borrow_mut(|shared| {
-        shared.handled.insert(id);
-        shared.sent.get_mut(&id).is_some_and(|sent| !std::mem::replace(&mut sent.is_removable, true))
+    let removals = SHARED.with_borrow_mut(|shared| {
+        let sent = shared.sent.get_mut(&id)?;
+        sent.removals += 1;
+        Some(sent.removals)
     });
-    if is_new {
+    if removals == Some(1) {
         record(Fact::Remove { id });
     }
 }
 
-/// The same for the messages of `queue` that are `doomed`. Returns the new ones among them whose position is known.
+/// The same for the messages of `queue` that are `doomed`. Returns those of them whose position is known.
 pub(super) fn allow_removal(queue: &str, doomed: impl Fn(&Sent) -> bool) -> Vec<Id> {
     let mut all = SHARED.with_borrow(|shared| {
-        let new =
-            shared.sent.iter().filter(|(_, sent)| sent.queue == queue && !sent.is_removable && doomed(sent));
-        Vec::from_iter(new.map(|(id, sent)| (*id, sent.position)))
+        let all = shared.sent.iter().filter(|(_, sent)| sent.queue == queue && doomed(sent));
+        Vec::from_iter(all.map(|(id, sent)| (*id, sent.position)))
     });
     all.iter().for_each(|(id, _)| allow_removal_of(*id));
     all.retain(|(_, position)| position.is_some());
     all.into_iter().map(|(id, _)| id).collect()
+}
+
+/// Records that the broker has removed message `id`.
+pub(super) fn confirm_removal(id: Id) {
+    let is_new = SHARED.with_borrow_mut(|shared| {
+        shared.sent.get_mut(&id).is_some_and(|sent| !std::mem::replace(&mut sent.is_removed, true))
+    });
+    if is_new {
+        record(Fact::Removed { id });
+    }
+}
+
+/// Records that the broker has refused one request to remove message `id`.
+pub(super) fn reject_removal(id: Id) {
+    if SHARED.with_borrow(|shared| shared.sent.get(&id).is_some_and(|sent| sent.removals == 1)) {
+        SHARED.with_borrow_mut(|shared| {
+            shared.sent.get_mut(&id).into_iter().for_each(|sent| sent.removals = 0)
+        });
+        record(Fact::Retain { id });
+    }
 }
 
 /// Starts the consumer, which runs until the final drain.
@@ -163,8 +221,8 @@ pub(super) fn start_consumer(settings: Settings) {
     SHARED.with_borrow_mut(|shared| shared.consumer = Some(consumer));
 }
 
-/// Publishes a last message, and then takes all. While confirmed ones are missing, the queue must stay empty for
-/// `workload.converge`, since a broker may still wait for an earlier consumer.
+/// Publishes a last message, and then takes all. While confirmed ones are missing, it waits with [`Patience`], since a
+/// broker may still wait for an earlier consumer.
 pub(super) async fn drain(caller: &Caller, settings: &Settings, id: Id) -> bool {
     if !caller.ask(id, &Ask::Publish, u32::MAX, sim::node::stream("drained")).await {
         return false;
@@ -173,15 +231,28 @@ pub(super) async fn drain(caller: &Caller, settings: &Settings, id: Id) -> bool 
         consumer.abort();
     }
     let (consumer, mut empty_for, mut noted) = (Consumer::new(settings), Duration::ZERO, None);
+    let (mut patience, mut late, mut late_by) = (Patience::new(settings), 0, None);
     loop {
-        match consumer.take(false).await {
+        let missing = patience.late_by().map(|_| SHARED.with_borrow(Shared::missing));
+        let taken = consumer.take(false).await;
+        if missing.is_some_and(|before| SHARED.with_borrow(Shared::missing) < before) {
+            (late, late_by) = (late + 1, patience.late_by());
+        }
+        match taken {
             Ok(Taken::Handled | Taken::Dropped) => {
                 empty_for = Duration::ZERO;
                 continue;
             }
             Ok(Taken::Nothing) => {
-                let is_complete = SHARED.with_borrow(|shared| shared.confirmed.is_subset(&shared.handled));
-                if is_complete || empty_for >= settings.converge {
+                let (missing, is_rewound) =
+                    SHARED.with_borrow(|shared| (shared.missing(), shared.is_rewound));
+                let is_over = if is_rewound {
+                    empty_for >= settings.converge
+                } else {
+                    missing > 0 && patience.is_spent(empty_for)
+                };
+                if missing == 0 || is_over {
+                    patience.record(&format!("{} arrived", counted(late, "confirmed message")), late_by);
                     let queues = SHARED.with_borrow(|shared| Vec::from_iter(shared.queues.keys().cloned()));
                     queues.into_iter().for_each(|queue| record(Fact::Empty { queue }));
                     return true;

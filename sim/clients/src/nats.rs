@@ -1,8 +1,10 @@
 //! NATS' protocol, with a stream of JetStream and a pull consumer: <https://docs.nats.io/reference/reference-protocols/nats-protocol>
 //! and <https://docs.nats.io/reference/reference-protocols/nats_api_reference>.
 
+mod limits;
 mod operations;
 mod pulls;
+mod reads;
 mod stream;
 
 pub(super) use stream::{read_copies, read_replicas, record_caveat};
@@ -10,8 +12,7 @@ pub(super) use stream::{read_copies, read_replicas, record_caveat};
 use super::leader::Leader;
 use super::leader::{Replica, Standing};
 use super::messages::{self, Place};
-use super::mix::Repertoire;
-use super::mix::choice;
+use super::mix::{self, Repertoire, choice};
 use super::settings::{Endpoint, Settings};
 use super::settings::{RETENTION, STORAGE};
 use super::wire::{Wire, strange};
@@ -19,7 +20,7 @@ use super::{About, Broker, Delivery, QUEUE, Trouble, Why, value};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Value, json};
-use sim::history::{Entry, Fact, Id};
+use sim::history::{Entry, Fact, Ground, Id};
 use std::cell::Cell;
 
 pub(super) const ABOUT: About = About {
@@ -29,7 +30,7 @@ pub(super) const ABOUT: About = About {
     choices: |setting| {
         // A stream that removes its messages leaves little to read again.
         let retention = choice(RETENTION, &["limits", "limits", "limits", "interest", "workqueue"]);
-        [super::mix::of_messages(setting), vec![choice(STORAGE, &["replicated"]), retention]].concat()
+        [mix::of_messages(setting), vec![choice(STORAGE, &["replicated"]), retention]].concat()
     },
     read_replicas: Some(|settings| Box::pin(read_replicas(settings))),
     read_copies: Some(|settings, readings| Box::pin(read_copies(settings, readings))),
@@ -110,11 +111,12 @@ impl Broker for Connection {
         let (name, subject, deduplicates) = (id.to_string(), self.subject(id), self.uses("deduplicate"));
         let headers = Vec::from_iter(deduplicates.then_some(("Nats-Msg-Id", &*name)));
         // A retry with the same name adds no copy, so it is no further publication.
-        if !deduplicates || !messages::is_sent(id) {
+        let is_new = !deduplicates || !messages::is_sent(id);
+        if is_new {
             messages::send(id, QUEUE);
         }
         let position = self
-            .append(id, &subject, &headers, body)
+            .append(id, is_new, &subject, &headers, body)
             .await?
             .map_err(|error| Trouble::unknown(description(&error)))?;
         Ok(Some(Place { position, replica: self.node.clone() }))
@@ -128,7 +130,9 @@ impl Broker for Connection {
         let pull = pulls::Pull;
         let Message { reply, status, body } = self.request(&subject, r#"{"batch":1,"no_wait":true}"#).await?;
         let delivered = Delivered::of(&reply);
-        let was_taken = pull.answer(delivered.as_ref().map(|delivered| delivered.position));
+        if pull.answer(delivered.as_ref()) {
+            sim::node::record(Fact::Retake { id: value::owner(&body, self.settings.value_bytes) });
+        }
         match status {
             Some(404 | 408) => Ok(None),
             Some(status) => Err(Trouble::Unavailable(Why::status(status, "from the consumer of JetStream"))),
@@ -142,9 +146,8 @@ impl Broker for Connection {
                         entries,
                     });
                 }
-                let is_redelivered = delivered
-                    .is_none_or(|delivered| self.has_forgotten(&delivered) || delivered.times != 1)
-                    || was_taken;
+                let is_redelivered =
+                    delivered.is_none_or(|delivered| self.has_forgotten(&delivered) || delivered.times != 1);
                 Ok(Some(Delivery { queue: QUEUE.to_owned(), body, is_redelivered, receipt: reply }))
             }
         }
@@ -211,7 +214,11 @@ impl Connection {
     /// Whether a consumer in memory has lost its state by this delivery. It then can't tell which messages it had delivered.
     fn has_forgotten(&self, delivered: &Delivered) -> bool {
         DELIVERIES.set(DELIVERIES.get().filter(|last| *last < delivered.number).and(Some(delivered.number)));
-        DELIVERIES.get().is_none() && self.uses("consumer-in-memory")
+        let has_forgotten = DELIVERIES.get().is_none() && self.uses("consumer-in-memory");
+        if has_forgotten {
+            mix::skip("the order of later messages", "the consumer in memory has begun to count anew");
+        }
+        has_forgotten
     }
 
     fn subject(&self, id: Id) -> String {
@@ -223,26 +230,36 @@ impl Connection {
         }
     }
 
-    /// Publishes message `id`, and returns its position or JetStream's error.
+    /// Publishes message `id`, and returns its position or JetStream's error. The attempt `is_new` if it was recorded.
     async fn append(
         &mut self,
         id: Id,
+        is_new: bool,
         subject: &str,
         headers: &[(&str, &str)],
         body: &str,
     ) -> Result<Result<u64, Value>, Trouble> {
         self.count_attempt(id, subject);
+        let unheard = |connection: &Self| {
+            connection.count_settled(subject);
+            if is_new {
+                messages::reject(id, Ground::Other);
+            }
+        };
         let mut answer = self.exchange(self.packet(subject, headers, body, true)).await?;
         // The consumer and the cluster have leaders of their own, which a publisher needs only to make the stream.
         if answer.status.is_some() {
-            self.set_up().await.inspect_err(|_| self.count_settled(subject))?;
+            self.set_up().await.inspect_err(|_| unheard(self))?;
             answer = self.exchange(self.packet(subject, headers, body, true)).await?;
         }
         if answer.status.is_some() {
-            self.count_settled(subject);
+            unheard(self);
         }
         let position = |answer: Value| answer["seq"].as_u64().filter(|position| *position > 0).ok_or(answer);
-        Ok(answer.result()?.and_then(position).inspect(|_| self.count_settled(subject)))
+        Ok(answer
+            .result()?
+            .and_then(position)
+            .inspect(|position| self.count_stored(Entry::new(*position, id), subject)))
     }
 
     /// A request to JetStream, and its answer or the error in it.

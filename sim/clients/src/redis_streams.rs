@@ -3,8 +3,9 @@
 use super::messages::{self, Place};
 use super::reread::Reading;
 use super::settings::{Endpoint, Settings};
-use super::{About, Broker, Delivery, QUEUE, REDELIVER_AFTER, Speak, Trouble, redis, value};
+use super::{About, Broker, Delivery, QUEUE, REDELIVER_AFTER, Speak, Trouble, mix, redis, value};
 use sim::history::{Entry, Fact, Id};
+use std::collections::BTreeSet;
 
 pub(super) const ABOUT: About = About {
     name: "redis-streams",
@@ -81,6 +82,33 @@ fn position(name: &str) -> Option<u64> {
     time_ms.parse::<u64>().ok()?.checked_mul(IN_ONE_MILLISECOND)?.checked_add(number.parse().ok()?)
 }
 
+/// The handled messages that aren't among the `entries` since somebody has trimmed or deleted them. Redis counts those, but
+/// not the ones that it has lost.
+async fn trimmed(
+    redis: &mut redis::Connection,
+    entries: &[Entry],
+) -> Result<impl Iterator<Item = Id> + use<>, Trouble> {
+    let mut gone = BTreeSet::from_iter(messages::places());
+    entries.iter().for_each(|entry| _ = gone.remove(entry));
+    let mut count = 0;
+    if !gone.is_empty() {
+        let info = redis.values(&["XINFO", "STREAM", QUEUE]).await?;
+        let field = |name| info.iter().skip_while(|word| word.as_deref() != Some(name)).nth(1)?.as_deref();
+        let number = |name| field(name)?.parse::<usize>().ok();
+        let (first, deleted) = (entries.first(), field("max-deleted-entry-id").and_then(position));
+        gone.retain(|entry| first.is_none_or(|first| entry < first) || Some(entry.position) <= deleted);
+        count = match number("entries-added").zip(number("length")) {
+            Some((added, length)) => added.saturating_sub(length),
+            None if gone.is_empty() => 0,
+            None => {
+                mix::skip("whether the oldest messages are lost or trimmed", "Redis counts that from 7.0 on");
+                gone.len()
+            }
+        };
+    }
+    Ok(gone.into_iter().take(count).map(|entry| entry.id).filter(|id| messages::is_handled(*id)))
+}
+
 /// Reads the stream from each target.
 pub(super) async fn read_replicas(settings: &Settings) -> Vec<Reading> {
     let entry = |values: &[Option<String>]| {
@@ -92,16 +120,17 @@ pub(super) async fn read_replicas(settings: &Settings) -> Vec<Reading> {
     let mut readings = Vec::new();
     for endpoint in &settings.targets {
         let contents = async {
-            let values = redis::Connection::open(settings, endpoint)
-                .await?
-                .values(&["XRANGE", QUEUE, "-", "+"])
-                .await?;
+            let mut redis = redis::Connection::open(settings, endpoint).await?;
+            let values = redis.values(&["XRANGE", QUEUE, "-", "+"]).await?;
             let (replica, entries) =
                 (endpoint.node.clone(), Vec::from_iter(values.chunks_exact(3).filter_map(entry)));
             if messages::confirmed_lately(0).is_some_and(|last| !entries.contains(&last)) {
                 return Err(Trouble::unavailable("it lacks the last message"));
             }
-            Ok(vec![Fact::Contents { queue: QUEUE.to_owned(), replica, entries, copy: false }])
+            let mut facts =
+                Vec::from_iter(trimmed(&mut redis, &entries).await?.map(|id| Fact::Remove { id }));
+            facts.push(Fact::Contents { queue: QUEUE.to_owned(), replica, entries, copy: false });
+            Ok(facts)
         };
         readings.push(Reading::of(&endpoint.node, contents).await);
     }

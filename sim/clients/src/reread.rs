@@ -1,8 +1,9 @@
 //! The final reads of logs and of stores with revisions: all that each replica has, once they agree or their time is over.
 
-use super::settings::Settings;
-use super::{About, Trouble, Why, mix};
-use sim::history::Fact;
+use super::patience::Patience;
+use super::settings::{Retention, Settings};
+use super::{About, Trouble, Why, messages, mix};
+use sim::history::{Entry, Fact};
 use sim::node::record;
 use sim::time::{Instant, sleep, timeout};
 use std::collections::BTreeMap;
@@ -52,6 +53,10 @@ pub(super) async fn all(settings: &Settings) {
     let (begun, mut pause) = (Instant::now(), PAUSE);
     let (mut noted, mut is_recorded) = (None, false);
     let (mut readings, mut is_settled) = (Vec::<Reading>::new(), false);
+    let mut patience = Patience::new(settings);
+    // Each replica drops those in its own time.
+    let is_dropped =
+        |entry: &Entry| settings.queue.retention != Retention::Limits && messages::is_handled(entry.id);
     loop {
         readings.retain(|reading| !reading.is_copy);
         // Reading may depose leaders, which would keep a copy from finding its origin.
@@ -60,13 +65,18 @@ pub(super) async fn all(settings: &Settings) {
             readings = read_replicas(settings).await;
         }
         let is_over = begun.elapsed() > settings.converge;
-        is_settled = !readings.iter().any(Reading::is_late) && (is_over || agree(&readings));
+        if !was_settled && !readings.iter().any(Reading::is_late) {
+            let do_agree = agree(&readings, |entry| is_over && is_dropped(entry));
+            patience.record("the replicas agreed", patience.late_by().filter(|_| do_agree));
+            is_settled = do_agree || is_over && patience.is_spent(begun.elapsed());
+        }
         if let Some(read_copies) = read_copies {
             readings.extend(read_copies(settings, &readings).await);
         }
         let is_final = is_settled && !readings.iter().any(Reading::is_late);
         // The run may end before the last replica or copy answers.
-        let is_news = is_over && !is_recorded || is_settled && !was_settled && noted.is_some();
+        let is_news = is_over && !is_recorded
+            || is_settled && !was_settled && (noted.is_some() || patience.late_by().is_some());
         if is_final || is_news && readings.iter().any(|reading| reading.facts.is_ok()) {
             (is_recorded, noted) = (true, None);
             readings.iter().for_each(record_reading);
@@ -83,7 +93,7 @@ pub(super) async fn all(settings: &Settings) {
                 record(Fact::Note { text });
             }
         }
-        sleep(pause).await;
+        sleep(if is_settled { pause } else { patience.pause(pause) }).await;
         pause = (2 * pause).min(PAUSE_MAX);
     }
 }
@@ -98,12 +108,14 @@ fn record_reading(reading: &Reading) {
     }
 }
 
-/// Whether the replicas of each log have equal entries. A removal or a late message may still be on its way.
-fn agree(readings: &[Reading]) -> bool {
+/// Whether the replicas of each log have equal entries, apart from the ignored ones. A removal or a late message may still be on
+/// its way.
+fn agree(readings: &[Reading], is_ignored: impl Fn(&Entry) -> bool) -> bool {
     let mut first = BTreeMap::new();
     readings.iter().flat_map(|reading| reading.facts.iter().flatten()).all(|fact| match fact {
         Fact::Contents { queue, entries, copy: false, .. } => {
-            *first.entry(queue).or_insert(entries) == entries
+            let kept = Vec::from_iter(entries.iter().filter(|entry| !is_ignored(entry)));
+            *first.entry(queue).or_insert_with(|| kept.clone()) == kept
         }
         _ => true,
     })

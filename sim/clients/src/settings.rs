@@ -118,6 +118,11 @@ pub const SETTINGS: &[Setting] = &[
         "15s",
         "how long replicas may differ after the faults, or a queue may seem empty while messages are missing",
     ),
+    text(
+        "workload.accept",
+        "",
+        "violations that fail no run, each as a law and a kind of its violations, such as `delivery: as documented`",
+    ),
     text("workload.http-read", "GET /kv/{key}", "the HTTP request that reads a key"),
     text("workload.http-write", WRITE, "the HTTP request that writes a key"),
     text(

@@ -8,6 +8,7 @@ mod define;
 use super::effects::{Limit, Manner};
 use super::fields::{Down, Show, Stage};
 use super::flows::{Channel, Hop};
+use super::logs::{Ground, Lag};
 use super::replicas::{Entry, Risk, Version};
 use super::revisions::{Condition, Refusal};
 use super::transactions::{Isolation, ListStep};
@@ -49,6 +50,11 @@ facts! {
         unsynced_bytes: u64,
         /// Whether synced data was lost too.
         synced: bool
+    }
+    /// How far back the `disk-loss` that follows may reach. Recorded only after a caveat about unsynced data.
+    Unsynced = 17 "unsynced" {
+        /// When the oldest unsynced data was written, in nanoseconds of true time.
+        since_ns: u64
     }
     /// All faults have ended, and clients start no new requests.
     Healed = 7 "healed" {}
@@ -547,6 +553,89 @@ facts! {
     Removed = 214 "removed" {
         /// The message.
         id: Id
+    }
+    /// A broker has refused the only request that could have removed a message.
+    Retain = 190 "retain" {
+        /// The message.
+        id: Id
+    }
+    /// A message that was just published may be stored only if the last message of its subject is at a position.
+    PublishIf = 191 "publish-if" {
+        /// The message.
+        id: Id,
+        /// Its subject. All messages of that must have a condition.
+        subject: String,
+        /// The position; 0 if the subject must have no message.
+        last: u64
+    }
+    /// A broker has refused a message, since the last one of its subject isn't where it was expected.
+    Mismatch = 192 "mismatch" {
+        /// The message.
+        id: Id,
+        /// Where the broker says that the last one is; 0 if there is none.
+        last: u64,
+        /// How outdated that may be.
+        lag: Lag
+    }
+    /// A broker has refused the latest attempt to publish a message, so that attempt adds no copy.
+    Reject = 193 "reject" {
+        /// The message.
+        id: Id,
+        /// The reason that it gave.
+        ground: Ground
+    }
+    /// A message that was just published is the next one of an atomic batch.
+    Batch = 194 "batch" {
+        /// The message.
+        id: Id,
+        /// The batch's first message.
+        first: Id
+    }
+    /// A reader got what a replica says are all entries of a log within some positions.
+    Scan = 195 "scan" {
+        /// The log.
+        queue: String,
+        /// The replica that was asked.
+        replica: String,
+        /// The first position.
+        from: u64,
+        /// The last position.
+        to: u64,
+        /// The entries, in the order of the answer.
+        entries: Vec<Entry>,
+        /// How long ago it was asked, in nanoseconds.
+        took_ns: u64,
+        /// How outdated the answer may be.
+        lag: Lag
+    }
+    /// A replica has named its high watermark: the log is committed before this position, and not from there on.
+    Watermark = 196 "watermark" {
+        /// The log.
+        queue: String,
+        /// The replica.
+        replica: String,
+        /// The position.
+        position: u64,
+        /// How long ago it was asked, in nanoseconds.
+        took_ns: u64
+    }
+    /// An operator asks for another leader of a log, or for other replicas.
+    Handover = 197 "handover" {}
+    /// A message that comes next looks new, but its broker had delivered it to a request whose answer never arrived.
+    Retake = 198 "retake" {
+        /// The message.
+        id: Id
+    }
+    /// What the final reads waited for has happened, but later than it should.
+    Late = 199 "late" {
+        /// What has happened, such as `the replicas agreed`.
+        what: String,
+        /// Whether it is about the keys of a store, and not about messages.
+        keys: bool,
+        /// The time that it took, in nanoseconds.
+        by_ns: u64,
+        /// The time that it may take.
+        allowed_ns: u64
     }
     /// The settings of a log give up a part of its promise.
     Caveat = 215 "caveat" {

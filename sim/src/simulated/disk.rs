@@ -22,6 +22,7 @@ pub use attributes::{Attributes, Status};
 pub(crate) use effects::DiskEffect;
 pub use file_system::FileSystem;
 pub use files::{File, Files};
+pub(crate) use loss::reach_ns;
 pub use loss::{LostFile, PowerLoss};
 
 use crate::files::Metadata;

@@ -62,6 +62,8 @@ pub(crate) struct Kernel {
     pub(crate) armed: Armed,
     /// The first power losses that changed files.
     pub(crate) power_losses: Vec<super::disk::PowerLoss>,
+    /// Whether a broker may lose unsynced messages, so that laws must know how old those are.
+    dates_unsynced: bool,
     /// `None` in a world with a plan.
     pub(crate) opening: Option<Box<Opening>>,
     #[cfg(has_std_fs)]
@@ -124,6 +126,7 @@ impl Kernel {
             clients_at_work: 0,
             armed: Armed::default(),
             power_losses: Vec::new(),
+            dates_unsynced: false,
             opening: None,
             #[cfg(has_std_fs)]
             descriptors: Default::default(),
@@ -134,7 +137,11 @@ impl Kernel {
     pub(crate) fn lose_unsynced(&mut self, node: NodeIndex, appends: super::disk::Appends) -> u64 {
         const KEPT_MOST: usize = 256;
         let at_ns = self.event_queue.now_ns();
+        let oldest_ns = self.dates_unsynced.then(|| self.node(node).disk.oldest_unsynced_ns(at_ns));
         let (bytes, files) = inspect::around_loss(self, node, |disk| disk.power_loss(at_ns, appends));
+        if let Some(oldest_ns) = oldest_ns {
+            self.record(node, Fact::Unsynced { since_ns: super::disk::reach_ns(oldest_ns, &files, at_ns) });
+        }
         if !files.is_empty() && self.power_losses.len() < KEPT_MOST {
             self.power_losses.push(super::disk::PowerLoss { at_ns, node, files });
         }
@@ -164,6 +171,7 @@ impl Kernel {
     /// Records an event on `node` at the current time.
     pub(crate) fn record(&mut self, node: NodeIndex, mut fact: Fact) {
         self.mask.conceal_fact(&mut fact);
+        self.dates_unsynced |= matches!(fact, Fact::Caveat { risk: crate::history::Risk::UnsyncedData, .. });
         let at_ns = self.event_queue.now_ns();
         let event = Event { at_ns, node, fact };
         trace::event(&event);

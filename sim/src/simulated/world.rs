@@ -317,10 +317,9 @@ async fn live(mut plan: Arc<Plan>, stack: Arc<dyn Stack>, mut deployment: Arc<De
     // Faults end with the plan's duration; this lets their ends run first.
     task::yield_now().await;
     kernel::with(|kernel| kernel.record(WORLD, Fact::Healed {}));
-    let drained =
-        time::timeout(Duration::from_nanos(plan.drain_ns), drain(&plan, stack.as_ref(), &deployment)).await;
+    let is_drained = in_drain(plan.drain_ns, drain(&plan, stack.as_ref(), &deployment)).await;
     kernel::with(|kernel| {
-        if drained.is_ok() {
+        if is_drained {
             kernel.record(WORLD, Fact::Drained {});
         }
         let end = Fact::End { messages: kernel.net.messages(), steps: kernel.event_queue.steps() };
@@ -331,6 +330,25 @@ async fn live(mut plan: Arc<Plan>, stack: Arc<dyn Stack>, mut deployment: Arc<De
 thread_local! {
     /// Whether the load was ended early, and the task that waits for its end. Each world has its own thread.
     static LOAD: RefCell<(bool, Option<Waker>)> = const { RefCell::new((false, None)) };
+    /// The time that the drain gets after its own.
+    static OVERTIME: RefCell<Duration> = const { RefCell::new(Duration::ZERO) };
+}
+
+/// See [`stack::prolong_drain`](crate::stack::prolong_drain).
+pub(crate) fn prolong_drain(by: Duration) {
+    OVERTIME.with_borrow_mut(|overtime| *overtime = overtime.saturating_add(by));
+}
+
+/// Whether `work` ends within `drain_ns` and the overtime.
+async fn in_drain(drain_ns: u64, work: impl Future<Output = ()>) -> bool {
+    let (mut work, mut left) = (std::pin::pin!(work), Duration::from_nanos(drain_ns));
+    while time::timeout(left, work.as_mut()).await.is_err() {
+        left = OVERTIME.take();
+        if left.is_zero() {
+            return false;
+        }
+    }
+    true
 }
 
 /// See [`control::end_load`](crate::control::end_load).

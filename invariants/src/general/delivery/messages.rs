@@ -1,5 +1,6 @@
 //! Delivery by a broker, as its producers and consumers see it: at least once.
 
+use crate::general::late;
 use crate::general::log::Logs;
 use crate::general::skips::Skips;
 use crate::names::{Names, Stamp};
@@ -84,6 +85,7 @@ impl Messages {
                 }
             }
             Fact::Empty { queue } => drop(self.empty_ns.insert(queue.clone(), event.at_ns)),
+            Fact::Late { keys: false, .. } => late::report(event, names, violations),
             Fact::End { .. } => self.report_lost(event.at_ns, names, violations),
             _ => {}
         }
@@ -142,6 +144,6 @@ impl Messages {
             let all = counted(handled, "message");
             format!("consumers handled {all}: {again} after a consumer failed, {twice} more than once")
         });
-        self.skips.after(consumers.into_iter().chain(self.logs.remark())).filter(|_| !self.all.is_empty())
+        self.skips.after(consumers.into_iter().chain(self.logs.remarks())).filter(|_| !self.all.is_empty())
     }
 }

@@ -16,6 +16,8 @@ pub(super) struct Messages {
     /// By consumer and queue: of the messages that it has seen, the one that was published last.
     newest: BTreeMap<(NodeIndex, String), (Message, Event)>,
     pub(super) compared: u64,
+    /// The messages that came late since an unanswered request had taken them.
+    pub(super) retaken: usize,
 }
 
 #[derive(Clone, Copy)]
@@ -37,6 +39,11 @@ impl Messages {
             }
             Fact::Confirm { id } => {
                 self.all.entry(*id).and_modify(|message| message.confirmed = Some(Stamp::of(event)));
+            }
+            Fact::Retake { id } => {
+                let message = self.all.get_mut(id);
+                self.retaken +=
+                    usize::from(message.is_some_and(|it| !std::mem::replace(&mut it.is_seen, true)));
             }
             Fact::Consume { id, queue, redelivered, .. } => {
                 let Some(message) = self.all.get_mut(id) else { return };

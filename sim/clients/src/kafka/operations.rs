@@ -4,7 +4,8 @@ use super::requests::trouble;
 use super::{Connection, known, topic};
 use crate::leader::Replica as _;
 use crate::mix::{self, one_of, operations};
-use crate::{Trouble, value};
+use crate::{Trouble, messages, value};
+use sim::history::{Fact, Lag};
 use sim::rng::Stream;
 use sim::time::Instant;
 use std::cell::Cell;
@@ -59,7 +60,7 @@ impl Connection {
         let broker = self.broker(one_of(rng, &replicas)).await?;
         let (first, top) = known(partition, |it| (it.deleted_before, it.top));
         let offsets = [top, top.saturating_sub(10).max(first), rng.below(first..top.max(first) + 1)];
-        self.read(&broker, partition, one_of(rng, &offsets), 0).await.map(drop)
+        self.read(&broker, partition, one_of(rng, &offsets), 0, Lag::Follower).await.map(drop)
     }
 
     /// Waits at the end of one replica, as a consumer in its rack does. So it gets a message at the moment when that replica shows it.
@@ -69,20 +70,26 @@ impl Connection {
         let broker = self.broker(id).await?;
         while begun.elapsed() < mix::WAITS_AT_MOST / 2 {
             let offset = known(partition, |it| it.deleted_before.max(*it.followed.entry(id).or_default()));
-            let records = self.read(&broker, partition, offset, FOLLOW_WAIT_MS).await?.map_err(trouble)?;
+            let records = self
+                .read(&broker, partition, offset, FOLLOW_WAIT_MS, Lag::Follower)
+                .await?
+                .map_err(trouble)?;
             let next = records.last().map_or(offset, |(last, _)| last + 1);
             known(partition, |it| it.followed.insert(id, next));
         }
         Ok(())
     }
 
-    /// Deletes a part of what the reader has handled.
+    /// Deletes a part of what the reader has handled, and then asks for the last of that.
     async fn delete_records(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
         let (partition, _) = self.any_partition(rng).await?;
         let (before, leader) =
             (known(partition, |it| it.position.min(it.top) / 2), self.leader(partition).await?);
-        topic::allow_deletion(partition, before);
-        self.link(&leader).await?.delete_records(partition, before).await
+        let doomed = topic::allow_deletion(partition, before);
+        self.link(&leader).await?.delete_records(partition, before).await?.map_err(trouble)?;
+        doomed.into_iter().for_each(messages::confirm_removal);
+        let Some(last) = before.checked_sub(1) else { return Ok(()) };
+        self.read(&leader, partition, last, 0, Lag::Leader).await.map(drop)
     }
 
     /// The partition whose replicas an operator may change now.
@@ -94,7 +101,7 @@ impl Connection {
         } else if replicas.len() < least {
             let why = format!("the topic has fewer than {least} replicas");
             // This broker may not know yet that a replica is back.
-            return Err(if self.settings.targets.len() < least {
+            return Err(if topic::replicas(partition) < least {
                 Trouble::refused(400, why)
             } else {
                 Trouble::unavailable(why)
@@ -106,11 +113,12 @@ impl Connection {
 
     pub(super) async fn reassign(&mut self, partition: i32, replicas: &[i32]) -> Result<(), Trouble> {
         let controller = self.controller().await?;
+        sim::node::record(Fact::Handover {});
         self.link(&controller).await?.reassign(partition, replicas).await?.map_err(trouble)
     }
 
     async fn move_leader(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
-        let (partition, replicas) = self.replicated(rng, self.settings.targets.len().clamp(2, 3)).await?;
+        let (partition, replicas) = self.replicated(rng, topic::replicas(0).max(2)).await?;
         self.reassign(partition, &replicas).await?;
         let controller = self.controller().await?;
         self.link(&controller).await?.elect_preferred(partition).await

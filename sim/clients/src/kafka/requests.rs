@@ -6,6 +6,7 @@ use crate::binary::{Reader, Writer};
 use crate::settings::Endpoint;
 use crate::wire::Wire;
 use crate::{QUEUE, Trouble};
+use sim::history::Ground;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 
@@ -23,6 +24,7 @@ const API_VERSIONS: Api = Api("ApiVersions", 18, 0);
 const CREATE_TOPICS: Api = Api("CreateTopics", 19, 2);
 const DELETE_RECORDS: Api = Api("DeleteRecords", 21, 0);
 const INIT_PRODUCER_ID: Api = Api("InitProducerId", 22, 0);
+const DESCRIBE_CONFIGS: Api = Api("DescribeConfigs", 32, 1);
 const ELECT_LEADERS: Api = Api("ElectLeaders", 43, 1);
 const REASSIGN: Api = Api("AlterPartitionReassignments", 45, 0);
 
@@ -53,6 +55,14 @@ pub(super) struct Partition {
     pub(super) replicas: Vec<i32>,
 }
 
+/// The answer to a fetch.
+pub(super) struct Fetched {
+    pub(super) records: Vec<(u64, String)>,
+    /// The first offset that the replica has, and its high watermark, if it names them.
+    pub(super) first: Option<u64>,
+    pub(super) watermark: Option<u64>,
+}
+
 /// A connection to one broker.
 #[derive(Debug)]
 pub(super) struct Link {
@@ -80,6 +90,16 @@ pub(super) fn trouble(code: i16) -> Trouble {
         44 => Trouble::refused(403, named("POLICY_VIOLATION")),
         56 => Trouble::unknown(named("KAFKA_STORAGE_ERROR")),
         _ => Trouble::unknown(format!("Kafka's error {code}")),
+    }
+}
+
+/// Why a broker has refused a message, if it answers with this code only before it appends.
+pub(super) fn ground(code: i16) -> Option<Ground> {
+    match code {
+        45 => Some(Ground::Sequence),
+        // The record is corrupt, too large or invalid, too few replicas are in sync, or the producer isn't allowed or known.
+        2 | 10 | 18 | 32 | 87 | 19 | 21 | 29 | 31 | 47 | 59 => Some(Ground::Other),
+        _ => None,
     }
 }
 
@@ -190,6 +210,28 @@ impl Link {
         .await
     }
 
+    /// The number that broker `id` has for the setting `name`, unless nobody has set it. Its default is 1.
+    pub(super) async fn setting(&mut self, id: i32, name: &str) -> Answer<Option<usize>> {
+        const BROKER: i8 = 4;
+        /// A value comes from the broker's file, or was set for it later. Kafka writes its default for the whole cluster itself.
+        const OF_THIS_BROKER: [u8; 2] = [4, 2];
+        let body =
+            Writer::default().count(1).i8(BROKER).short_text(&id.to_string()).count(1).short_text(name).i8(1);
+        self.ask(DESCRIBE_CONFIGS, body, |reader| {
+            let (_throttled, _count, code) = (reader.i32()?, reader.count()?, reader.i16()?);
+            let _resource = (reader.short_text()?, reader.take(1)?[0], reader.short_text()?);
+            let values = reader.list(|reader| {
+                let (_name, value, _flags) = (reader.short_text()?, reader.short_text()?, reader.take(3)?[0]);
+                let sources = reader
+                    .list(|reader| Ok((reader.short_text()?, reader.short_text()?, reader.take(1)?[0]).2))?;
+                let is_set = sources.iter().any(|source| OF_THIS_BROKER.contains(source));
+                Ok(value.parse().ok().filter(|number| is_set || *number != 1))
+            })?;
+            Ok(unless(code, values.into_iter().flatten().next()))
+        })
+        .await
+    }
+
     pub(super) async fn new_producer(&mut self) -> Answer<records::Producer> {
         self.ask(INIT_PRODUCER_ID, Writer::default().i16(-1).i32(WAIT_MS), |reader| {
             let (_throttled, code, id, epoch) = (reader.i32()?, reader.i16()?, reader.i64()?, reader.i16()?);
@@ -218,7 +260,7 @@ impl Link {
         offset: u64,
         bytes: i32,
         wait_ms: i32,
-    ) -> Answer<Vec<(u64, String)>> {
+    ) -> Answer<Fetched> {
         // A consumer without a session, which waits for a single byte.
         let head =
             Writer::default().i32(-1).i32(wait_ms).i32(wait_ms.signum()).i32(bytes).i8(0).i32(0).i32(-1);
@@ -236,13 +278,14 @@ impl Link {
             }
             skip_about(reader)?;
             let code = reader.i16()?;
-            // Three offsets, the aborted transactions, and the preferred replica.
-            reader.take(24)?;
+            let (watermark, _stable, first) = (reader.i64()?, reader.i64()?, reader.i64()?);
+            let [watermark, first] = [watermark, first].map(|offset| u64::try_from(offset).ok());
+            // The aborted transactions, and the preferred replica.
             reader.list(|reader| reader.take(16).map(drop))?;
             reader.i32()?;
             let mut records = records::parse(reader.block()?)?;
             records.retain(|(own, _)| *own >= offset);
-            Ok(unless(code, records))
+            Ok(unless(code, Fetched { records, first, watermark }))
         })
         .await
     }
@@ -259,9 +302,15 @@ impl Link {
     }
 
     /// Asks to delete all records before `offset`.
-    pub(super) async fn delete_records(&mut self, partition: i32, offset: u64) -> Result<(), Trouble> {
+    pub(super) async fn delete_records(&mut self, partition: i32, offset: u64) -> Answer<()> {
         let body = about(Writer::default(), partition).i64(offset.cast_signed()).i32(WAIT_MS);
-        self.ask(DELETE_RECORDS, body, |_| Ok(())).await
+        self.ask(DELETE_RECORDS, body, |reader| {
+            reader.i32()?;
+            skip_about(reader)?;
+            let (_first, code) = (reader.i64()?, reader.i16()?);
+            Ok(unless(code, ()))
+        })
+        .await
     }
 
     /// Asks to make the first replica the leader.

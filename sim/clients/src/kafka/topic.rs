@@ -6,7 +6,7 @@ use crate::leader::Replica as _;
 use crate::reread::{Reading, in_time};
 use crate::settings::{Endpoint, Settings};
 use crate::{Trouble, messages, mix, value};
-use sim::history::{Fact, Risk};
+use sim::history::{Fact, Id, Risk};
 use sim::node::record;
 use sim::time::Instant;
 use std::cell::RefCell;
@@ -14,6 +14,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 const REPLICAS_MOST: usize = 3;
+const FACTOR: &str = "default.replication.factor";
+const IN_SYNC: &str = "min.insync.replicas";
 /// Clients wait this long for a broker on each target. A target may be only a controller.
 const BROKERS_JOIN_WITHIN: Duration = Duration::from_secs(20);
 const FINAL_FETCH_BYTES: i32 = 4 << 20;
@@ -31,6 +33,8 @@ struct Topic {
     /// Since when clients look at the cluster.
     seen: Option<Instant>,
     is_asked_for: bool,
+    /// Whether the brokers' own settings let one of several replicas confirm alone.
+    confirms_alone: bool,
     /// By partition, the offset of the message that ends it, and its replicas without an operator's change.
     ends: BTreeMap<i32, u64>,
     replicas: BTreeMap<i32, Vec<i32>>,
@@ -64,7 +68,10 @@ impl Connection {
         for option in self.settings.options.iter().filter(|option| !has(option) && *option != "idempotent") {
             mix::skip(&format!("`{option}`"), "the scenario has made the topic");
         }
-        let risks = RISKS.iter().filter(|(option, _)| has(option)).map(|(_, text)| (Risk::AnyFault, *text));
+        let applies =
+            |option: &str| has(option) || option == "min-isr-1" && TOPIC.with_borrow(|it| it.confirms_alone);
+        let risks =
+            RISKS.iter().filter(|(option, _)| applies(option)).map(|(_, text)| (Risk::AnyFault, *text));
         let is_synced = has("flush") || messages::are_synced(&self.settings);
         for (risk, text) in risks.chain((!is_synced).then_some((Risk::UnsyncedData, UNFLUSHED))) {
             partitions.iter().for_each(|partition| {
@@ -80,9 +87,9 @@ impl Connection {
         if brokers == 0 || brokers < targets && seen.elapsed() < BROKERS_JOIN_WITHIN {
             return Err(Trouble::unavailable(format!("{brokers} of {targets} brokers have joined")));
         }
-        let (replicas, has) = (brokers.min(REPLICAS_MOST), |option| self.settings.has_option(option));
-        let in_sync = if has("min-isr-1") { 1 } else { replicas / 2 + 1 };
-        let mut configs = vec![("min.insync.replicas", in_sync.to_string())];
+        let (replicas, in_sync) = self.replication(brokers).await?;
+        let has = |option| self.settings.has_option(option);
+        let mut configs = Vec::from_iter(in_sync.map(|count| (IN_SYNC, count.to_string())));
         let optional = [
             ("flush", "flush.messages", "1"),
             ("small-segments", "segment.ms", "2000"),
@@ -102,6 +109,28 @@ impl Connection {
         let made = link.create_topic(partitions, i16::try_from(replicas).unwrap_or(1), &configs).await?;
         self.metadata = None;
         made.or_else(|code| if code == TOPIC_EXISTS { Ok(()) } else { Err(trouble(code)) })
+    }
+
+    /// The topic's number of replicas, and its own [`IN_SYNC`] if it needs one. What the brokers don't set is chosen, and named.
+    async fn replication(&mut self, brokers: usize) -> Result<(usize, Option<usize>), Trouble> {
+        let (id, broker) = (self.metadata().await?.controller, self.controller().await?);
+        let link = self.link(&broker).await?;
+        // A broker may refuse to tell its settings.
+        let factor = link.setting(id, FACTOR).await?.ok().flatten();
+        let in_sync = link.setting(id, IN_SYNC).await?.ok().flatten();
+        let choose = |name: &str, count: usize| {
+            if count > 1 {
+                let why = format!("the brokers name none, and hogwash's topic has {count}");
+                mix::skip(&format!("Kafka's default of 1 for `{name}`"), &why);
+            }
+            count
+        };
+        let replicas = factor.unwrap_or_else(|| choose(FACTOR, brokers.min(REPLICAS_MOST)));
+        TOPIC.with_borrow_mut(|topic| topic.confirms_alone = replicas > 1 && in_sync == Some(1));
+        Ok(match self.settings.has_option("min-isr-1") {
+            true => (replicas, Some(1)),
+            false => (replicas, in_sync.is_none().then(|| choose(IN_SYNC, replicas / 2 + 1))),
+        })
     }
 
     /// The broker that takes an operator's requests.
@@ -159,7 +188,8 @@ impl Connection {
                     .await?
                     .fetch(*partition, next, FINAL_FETCH_BYTES, 0)
                     .await?
-                    .map_err(trouble)?;
+                    .map_err(trouble)?
+                    .records;
                 let lags = || {
                     Trouble::unavailable(format!(
                         "it has `{}` only up to offset {next} of {last}",
@@ -210,8 +240,13 @@ pub(crate) async fn read_replicas(settings: &Settings) -> Vec<Reading> {
     failed
 }
 
-/// From now on, the partition may lack its messages before this offset.
-pub(super) fn allow_deletion(partition: i32, before: u64) {
+/// The number of replicas that the partition has without an operator's change.
+pub(super) fn replicas(partition: i32) -> usize {
+    TOPIC.with_borrow(|topic| topic.replicas.get(&partition).map_or(0, Vec::len))
+}
+
+/// From now on, the partition may lack its messages before this offset. Returns the confirmed ones.
+pub(super) fn allow_deletion(partition: i32, before: u64) -> Vec<Id> {
     known(partition, |it| it.deleted_before = it.deleted_before.max(before));
-    messages::allow_removal(&queue(partition), |message| message.may_be_before(before));
+    messages::allow_removal(&queue(partition), |message| message.may_be_before(before))
 }

@@ -1,15 +1,16 @@
 //! What clients and operators of JetStream do beside plain messages.
 
-use super::stream::ROLLUP;
-use super::{CONSUMER, Connection, Delivered, description, entry};
+use super::limits::ROLLUP;
+use super::{CONSUMER, Connection, description};
 use crate::leader::Replica as _;
 use crate::messages::{self, Place};
 use crate::mix::{self, one_of, operations};
 use crate::{QUEUE, Trouble, value};
-use serde_json::json;
-use sim::history::{Entry, Fact, Id, Risk};
+use serde_json::{Value, json};
+use sim::history::{Entry, Fact, Ground, Id, Lag, Risk};
 use sim::node::record;
 use sim::rng::Stream;
+use sim::time::Instant;
 use std::cell::Cell;
 use std::time::Duration;
 
@@ -35,13 +36,16 @@ operations! {
 const COMPARED: &str = "hogwash.compared";
 /// JetStream's error for a subject whose last message isn't the expected one.
 const WRONG_LAST: u64 = 10_071;
-/// What a further consumer reads at most, and in which time.
-const REPLAYED_MOST: usize = 50;
-const REPLAY_TIME: Duration = Duration::from_millis(500);
+/// Its error while another message of the subject is being stored.
+const CONTENDED: u64 = 10_164;
+/// Its errors for a batch of which it stores nothing: batches are off, or this one is incomplete, invalid or too large.
+const BATCH_REFUSED: [u64; 8] = [10_174, 10_175, 10_176, 10_177, 10_179, 10_199, 10_201, 10_210];
+/// The share of comparisons that expect another message than the last known one.
+const WRONG_ON_PURPOSE: f64 = 0.2;
 
 thread_local! {
-    /// The last known message on [`COMPARED`]. Each world has its own thread.
-    static LAST_COMPARED: Cell<u64> = const { Cell::new(0) };
+    /// The last two known messages on [`COMPARED`]. Each world has its own thread.
+    static LAST_COMPARED: Cell<[u64; 2]> = const { Cell::new([0; 2]) };
     static IS_SHRUNK: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -51,12 +55,18 @@ fn aged(rng: &mut Stream, ages: &[usize]) -> Result<Entry, Trouble> {
         .ok_or_else(|| Trouble::unavailable("too little is confirmed yet"))
 }
 
-fn recent(rng: &mut Stream) -> Result<Entry, Trouble> {
+pub(super) fn recent(rng: &mut Stream) -> Result<Entry, Trouble> {
     aged(rng, &[0, 0, 1, 3, 10, 30, 60])
 }
 
+/// Whether a deletion has failed since there is no such message. Other failures have the same code.
+fn is_not_found(error: &Value) -> bool {
+    ["not found", "no message found", "EOF"].iter().any(|words| description(error).ends_with(words))
+        && !description(error).starts_with("stream not")
+}
+
 impl Connection {
-    fn needs(&self, word: &str) -> Result<(), Trouble> {
+    pub(super) fn needs(&self, word: &str) -> Result<(), Trouble> {
         self.obstacle(word).map_or(Ok(()), |why| Err(Trouble::refused(501, why)))
     }
 
@@ -64,23 +74,35 @@ impl Connection {
         messages::confirm(id, Some(Place { position, replica: self.node.clone() }), &self.settings);
     }
 
-    /// Publishes only if no other message has come on the subject.
-    async fn compare(&mut self, _: &mut Stream) -> Result<(), Trouble> {
+    /// Publishes only if no other message has come on the subject. Sometimes it expects a wrong one on purpose.
+    async fn compare(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
         self.needs("compare")?;
-        let (id, expected) = (mix::next_id(), LAST_COMPARED.get().to_string());
+        let [before, known] = LAST_COMPARED.get();
+        let wrong = one_of(rng, &[0, before, known + 1, known + 1000]);
+        let (id, last) = (mix::next_id(), if rng.chance(WRONG_ON_PURPOSE) { wrong } else { known });
         messages::send(id, QUEUE);
-        let body = value::of(id, self.settings.value_bytes);
-        match self.append(id, COMPARED, &[("Nats-Expected-Last-Subject-Sequence", &expected)], &body).await? {
+        record(Fact::PublishIf { id, subject: COMPARED.to_owned(), last });
+        let (body, expected) = (value::of(id, self.settings.value_bytes), last.to_string());
+        let headers = [("Nats-Expected-Last-Subject-Sequence", &*expected)];
+        let learn = |last| LAST_COMPARED.set([if last == known { before } else { known }, last]);
+        match self.append(id, true, COMPARED, &headers, &body).await? {
             Ok(position) => {
-                LAST_COMPARED.set(position);
+                learn(position);
                 self.confirm(id, position);
             }
             Err(error) if error["err_code"] == WRONG_LAST => {
-                record(Fact::Abort { id, failed: false });
                 self.count_settled(COMPARED);
-                LAST_COMPARED.set(
-                    description(&error).rsplit(' ').next().and_then(|last| last.parse().ok()).unwrap_or(0),
-                );
+                match description(&error).rsplit(' ').next().and_then(|last| last.parse().ok()) {
+                    Some(last) => {
+                        learn(last);
+                        record(Fact::Mismatch { id, last, lag: self.lag(Lag::Leader) });
+                    }
+                    None => messages::reject(id, Ground::Contention),
+                }
+            }
+            Err(error) if error["err_code"] == CONTENDED => {
+                self.count_settled(COMPARED);
+                messages::reject(id, Ground::Contention);
             }
             Err(_) => {}
         }
@@ -98,17 +120,31 @@ impl Connection {
             let headers =
                 [("Nats-Batch-Id", &*name), ("Nats-Batch-Sequence", &sequence), ("Nats-Batch-Commit", "1")];
             messages::send(*id, QUEUE);
+            record(Fact::Batch { id: *id, first: ids[0] });
             if number < ids.len() {
                 self.count_attempt(*id, &subject);
                 self.wire
                     .send(self.packet(&subject, &headers[..2], &body, false))
                     .await
                     .map_err(Trouble::unknown)?;
-            } else if let Ok(last) = self.append(*id, &subject, &headers, &body).await? {
-                ids[..number - 1].iter().for_each(|id| self.count_settled(&self.subject(*id)));
-                ids.iter()
-                    .zip((last + 1).saturating_sub(number as u64)..)
-                    .for_each(|(id, position)| self.confirm(*id, position));
+                continue;
+            }
+            match self.append(*id, true, &subject, &headers, &body).await? {
+                Ok(last) => {
+                    for (own, position) in ids.iter().zip((last + 1).saturating_sub(number as u64)..) {
+                        if own != id {
+                            self.count_stored(Entry::new(position, *own), &self.subject(*own));
+                        }
+                        self.confirm(*own, position);
+                    }
+                }
+                Err(error) if BATCH_REFUSED.iter().any(|code| error["err_code"] == *code) => {
+                    for own in &ids {
+                        self.count_settled(&self.subject(*own));
+                        messages::reject(*own, Ground::Other);
+                    }
+                }
+                Err(_) => {}
             }
         }
         Ok(())
@@ -119,58 +155,24 @@ impl Connection {
         let id = mix::next_id();
         messages::send(id, QUEUE);
         let body = value::of(id, self.settings.value_bytes);
-        if let Ok(position) = self.append(id, ROLLUP, &[("Nats-Rollup", "sub")], &body).await? {
+        if let Ok(position) = self.append(id, true, ROLLUP, &[("Nats-Rollup", "sub")], &body).await? {
             self.confirm(id, position);
         }
         Ok(())
     }
 
-    async fn get(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
-        let request = json!({"seq": recent(rng)?.position}).to_string();
-        let answer = self.demand(&format!("STREAM.MSG.GET.{QUEUE}"), &request).await?;
-        let entries = vec![entry(&answer["message"], &self.settings)];
-        record(Fact::Fetch { queue: QUEUE.to_owned(), replica: self.node.clone(), entries });
-        Ok(())
-    }
-
-    /// Reads again through an ephemeral push consumer, which any replica may serve.
-    async fn replay(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
-        self.needs("replay")?;
-        let newest = recent(rng)?.position;
-        let from = rng.below(0..newest.max(1)) + 1;
-        let config = json!({
-            "deliver_subject": self.inbox, "deliver_policy": "by_start_sequence", "opt_start_seq": from, "ack_policy": "none"
-        });
-        let request = json!({"stream_name": QUEUE, "config": config}).to_string();
-        let packet = self.packet(&format!("$JS.API.CONSUMER.CREATE.{QUEUE}"), &[], &request, true);
-        self.wire.send(packet).await.map_err(Trouble::unknown)?;
-        let mut entries = Vec::new();
-        let reading = async {
-            while let (true, Ok(message)) = (entries.len() < REPLAYED_MOST, self.next().await) {
-                let Some(Delivered { position, number, .. }) = Delivered::of(&message.reply) else {
-                    continue;
-                };
-                // A route between servers may drop what is pushed.
-                if number != entries.len() as u64 + 1 {
-                    return;
-                }
-                entries.push(Entry::new(position, value::owner(&message.body, self.settings.value_bytes)));
-            }
-        };
-        let _ = sim::time::timeout(REPLAY_TIME, reading).await;
-        self.wire.close();
-        if !entries.is_empty() {
-            record(Fact::Fetch { queue: QUEUE.to_owned(), replica: self.node.clone(), entries });
-        }
-        Ok(())
-    }
-
     async fn delete(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
-        let Entry { position, id, .. } = recent(rng)?;
+        let (Entry { position, id, .. }, asked) = (recent(rng)?, Instant::now());
         messages::allow_removal_of(id);
-        let request = json!({"seq": position, "no_erase": rng.chance(0.5)});
-        self.demand(&format!("STREAM.MSG.DELETE.{QUEUE}"), &request.to_string()).await?;
-        record(Fact::Removed { id });
+        let request = json!({"seq": position, "no_erase": rng.chance(0.5)}).to_string();
+        match self.call(&format!("$JS.API.STREAM.MSG.DELETE.{QUEUE}"), &request).await? {
+            Ok(_) => messages::confirm_removal(id),
+            Err(error) if Self::is_own() && is_not_found(&error) => {
+                messages::reject_removal(id);
+                self.record_read(position..=position, Vec::new(), asked, Lag::Leader);
+            }
+            Err(error) => return Err(Trouble::unavailable(description(&error))),
+        }
         Ok(())
     }
 
@@ -184,7 +186,7 @@ impl Connection {
         };
         let doomed = messages::allow_removal(QUEUE, |message| message.may_be_before(before));
         self.demand(&format!("STREAM.PURGE.{QUEUE}"), &json!({"seq": before}).to_string()).await?;
-        doomed.into_iter().for_each(|id| record(Fact::Removed { id }));
+        doomed.into_iter().for_each(messages::confirm_removal);
         Ok(())
     }
 
@@ -194,10 +196,14 @@ impl Connection {
             true => format!("STREAM.LEADER.STEPDOWN.{QUEUE}"),
             false => format!("CONSUMER.LEADER.STEPDOWN.{QUEUE}.{CONSUMER}"),
         };
+        record(Fact::Handover {});
         self.demand(&request, "").await.map(drop)
     }
 
     pub(super) async fn set_replicas(&mut self, replicas: usize) -> Result<(), Trouble> {
+        if self.uses("scale") {
+            record(Fact::Handover {});
+        }
         let mut config = self.stream_config();
         (config["num_replicas"], config["description"]) =
             (json!(replicas), json!(mix::next_id().to_string()));

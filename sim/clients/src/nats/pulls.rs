@@ -1,10 +1,13 @@
-//! Pulls that get no answer, and the messages that they may have taken.
+//! Pulls that get no answer, and the messages that they have taken.
 //!
-//! If the puller has gone, JetStream takes the delivery back and doesn't count it. The message then comes after later
-//! ones, and looks like a first delivery.
+//! If the puller has gone, JetStream takes the delivery back and doesn't count it for the message. That then comes after later
+//! ones, and looks like a first delivery. But the consumer numbers all its deliveries, so such a pull leaves a gap in the numbers.
+//! A pull that never reached a server leaves none.
 
+use super::Delivered;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::ops::Range;
 
 thread_local! {
     /// Each world has its own thread.
@@ -13,35 +16,58 @@ thread_local! {
 
 #[derive(Default)]
 struct Pulls {
-    /// The highest position in the stream that was delivered.
-    highest: u64,
-    /// For each pull without an answer, the position that was next.
-    taken: BTreeSet<u64>,
+    unanswered: u64,
+    /// The highest position in the stream that was delivered, and the number of that delivery.
+    highest: (u64, u64),
+    /// The number of the latest delivery, and the earlier ones that never arrived.
+    latest: u64,
+    unseen: BTreeSet<u64>,
+    /// The positions that a delivery has passed over, with the numbers of the deliveries that may have had them.
+    jumps: Vec<[Range<u64>; 2]>,
+}
+
+impl Pulls {
+    fn has_taken(&mut self, Delivered { times, position, number }: &Delivered) -> bool {
+        let is_newest = *number > self.latest;
+        if is_newest {
+            self.unseen
+                .extend((self.latest + 1..*number).take(usize::try_from(self.unanswered).unwrap_or(0)));
+            self.latest = *number;
+        } else if !self.unseen.remove(number) {
+            // The consumer has lost a part of its state, and counts again from there.
+            (self.latest, self.highest) = (*number, (*position, *number));
+        }
+        if *position > self.highest.0 {
+            let (before, its_number) = std::mem::replace(&mut self.highest, (*position, *number));
+            self.jumps
+                .extend((before + 1 < *position).then_some([before + 1..*position, its_number + 1..*number]));
+            return false;
+        }
+        let jump = self.jumps.iter().rfind(|[positions, _]| positions.contains(position));
+        let lost =
+            jump.and_then(|[_, numbers]| self.unseen.iter().copied().find(|one| numbers.contains(one)));
+        let Some(lost) = lost.filter(|_| is_newest && self.unanswered > 0) else { return false };
+        self.unseen.remove(&lost);
+        self.unanswered -= 1;
+        *times == 1
+    }
 }
 
 /// A pull that waits for its answer. If it is dropped, it has got none.
 pub(super) struct Pull;
 
 impl Pull {
-    /// It has got the message at `position`, or none. Returns whether that comes late, after an earlier pull has taken it.
-    pub(super) fn answer(self, position: Option<u64>) -> bool {
+    /// It has got a message, or none. Returns whether that looks new, though an earlier pull has taken it.
+    pub(super) fn answer(self, delivered: Option<&Delivered>) -> bool {
         std::mem::forget(self);
-        let Some(position) = position else { return false };
-        PULLS.with_borrow_mut(|Pulls { highest, taken }| {
-            *highest = position.max(*highest);
-            taken.remove(&position) && position < *highest
-        })
+        delivered.is_some_and(|delivered| PULLS.with_borrow_mut(|pulls| pulls.has_taken(delivered)))
     }
 }
 
 impl Drop for Pull {
     fn drop(&mut self) {
         // The world's tasks may outlive this value at the end of its thread.
-        let _ = PULLS.try_with(|pulls| {
-            let Pulls { highest, taken } = &mut *pulls.borrow_mut();
-            let next = (*highest + 1..).find(|position| !taken.contains(position));
-            taken.extend(next);
-        });
+        let _ = PULLS.try_with(|pulls| pulls.borrow_mut().unanswered += 1);
     }
 }
 
@@ -49,20 +75,28 @@ impl Drop for Pull {
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_pull_without_an_answer_explains_one_late_message() {
-        let late = |positions: &[u64]| Vec::from_iter(positions.iter().map(|at| Pull.answer(Some(*at))));
-        assert_eq!(late(&[2, 1]), [false, false]);
-        drop(Pull);
-        assert!(!Pull.answer(None));
-        assert_eq!(late(&[5, 4, 3, 3]), [false, false, true, false]);
-        drop(Pull);
-        assert_eq!(late(&[6, 7, 6]), [false, false, false]);
+    /// The positions that are excused among first deliveries, each given with its number.
+    fn excused(unanswered: u64, deliveries: &[(u64, u64)]) -> Vec<u64> {
+        let mut pulls = Pulls { unanswered, ..Pulls::default() };
+        let deliveries =
+            deliveries.iter().map(|&(position, number)| Delivered { times: 1, position, number });
+        deliveries.filter(|one| pulls.has_taken(one)).map(|one| one.position).collect()
     }
 
     #[test]
-    fn two_pulls_without_an_answer_explain_two_late_messages_and_no_third() {
-        drop([Pull, Pull]);
-        assert_eq!([4, 3, 2, 1].map(|at| Pull.answer(Some(at))), [false, false, true, true]);
+    fn a_pull_that_has_taken_a_message_explains_just_that_one() {
+        assert_eq!(excused(1, &[(1, 1), (3, 3), (2, 4), (5, 5), (4, 6)]), [2]);
+        assert_eq!(excused(2, &[(4, 3), (3, 4), (2, 5), (1, 6)]), [3, 2]);
+    }
+
+    #[test]
+    fn a_pull_that_reached_no_server_explains_nothing() {
+        assert_eq!(excused(1, &[(1, 1), (3, 3), (2, 2)]), [0; 0]);
+        assert_eq!(excused(1, &[(1, 1), (3, 2), (2, 3)]), [0; 0]);
+    }
+
+    #[test]
+    fn a_gap_in_the_numbers_explains_nothing_if_each_pull_was_answered() {
+        assert_eq!(excused(0, &[(1, 1), (3, 3), (2, 4)]), [0; 0]);
     }
 }

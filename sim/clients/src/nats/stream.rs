@@ -1,29 +1,24 @@
 //! The clients' stream: its settings and what they promise, and its final read from every replica.
 
+use super::limits::{self, MESSAGES_MOST, PER_SUBJECT_MOST};
 use super::{CONSUMER, Connection, description, entry};
 use crate::leader::Replica as _;
 use crate::reread::{Reading, in_time};
 use crate::settings::{Retention, Settings, Storage};
 use crate::{QUEUE, REDELIVER_AFTER, Trouble, messages, mix};
 use serde_json::{Value, json};
-use sim::history::{Entry, Fact, Id, Risk};
+use sim::history::{Entry, Fact, Id, Lag, Risk};
 use sim::node::record;
 use sim::time::sleep;
-use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, VecDeque};
+use std::cell::Cell;
 use std::time::Duration;
 
 /// Most replicas of a stream.
 const REPLICAS_MOST: usize = 5;
 /// JetStream's errors for a stream that exists with other settings, and for a missing message.
 const OTHER_STREAM: u64 = 10_058;
-const NO_MESSAGE: u64 = 10_037;
-/// The limits of the options `max-messages` and `max-per-subject`.
-const MESSAGES_MOST: u64 = 100;
-const PER_SUBJECT_MOST: u64 = 5;
+pub(super) const NO_MESSAGE: u64 = 10_037;
 const HEADER_BYTES_MOST: usize = 512;
-/// Each message on this subject replaces the earlier ones.
-pub(super) const ROLLUP: &str = "hogwash.rollup";
 /// The options that copy the stream, and the copies' names.
 const COPIES: [(&str, &str); 2] = [("mirror", "hogwash-mirror"), ("source", "hogwash-source")];
 /// The options and operations that came later than JetStream, with their releases.
@@ -41,19 +36,8 @@ const ASKED_AT_ONCE: usize = 200;
 const ELECTION: Duration = Duration::from_millis(300);
 const ELECTIONS_MOST: usize = 30;
 
-/// The messages under one limit.
-#[derive(Default)]
-struct Limited {
-    attempts: u64,
-    settled: u64,
-    /// Those that can't be evicted yet, each with the number of attempts that are surely before it.
-    safe: VecDeque<(Id, u64)>,
-}
-
 thread_local! {
-    /// By subject, and with an empty one for the whole stream. Each world has its own thread.
-    static LIMITED: RefCell<BTreeMap<String, Limited>> = const { RefCell::new(BTreeMap::new()) };
-    /// Whether the scenario has made the stream, once that is known.
+    /// Whether the scenario has made the stream, once that is known. Each world has its own thread.
     static IS_FOREIGN: Cell<Option<bool>> = const { Cell::new(None) };
 }
 
@@ -80,6 +64,16 @@ impl Connection {
         }
         (["step-down", "scale"].contains(&word) && self.replicas() < 2)
             .then(|| "the stream has one replica".to_owned())
+    }
+
+    /// Whether the clients have made the stream, and so know when it may lack a message.
+    pub(super) fn is_own() -> bool {
+        IS_FOREIGN.get() == Some(false)
+    }
+
+    /// How outdated an answer may be that would have this `lag` with several replicas.
+    pub(super) fn lag(&self, lag: Lag) -> Lag {
+        if self.replicas() == 1 { Lag::None } else { lag }
     }
 
     pub(super) fn replicas(&self) -> usize {
@@ -163,45 +157,6 @@ impl Connection {
         Ok(())
     }
 
-    /// The limits that apply to a message on `subject`, by their keys in [`LIMITED`].
-    fn limits<'a>(&self, subject: &'a str) -> impl Iterator<Item = (&'a str, u64)> + use<'a> {
-        let own = if subject == ROLLUP {
-            Some(1)
-        } else {
-            self.uses("max-per-subject").then_some(PER_SUBJECT_MOST)
-        };
-        let all = self.uses("max-messages").then_some(MESSAGES_MOST);
-        own.map(|most| (subject, most)).into_iter().chain(all.map(|most| ("", most)))
-    }
-
-    /// Counts an attempt to publish `id`, and records which messages may be evicted from now on.
-    pub(super) fn count_attempt(&self, id: Id, subject: &str) {
-        for (key, most) in self.limits(subject) {
-            let evicted = LIMITED.with_borrow_mut(|all| {
-                let limited = all.entry(key.to_owned()).or_default();
-                limited.attempts += 1;
-                limited.safe.push_back((id, limited.settled));
-                let count =
-                    limited.safe.iter().take_while(|(_, before)| limited.attempts - before > most).count();
-                Vec::from_iter(limited.safe.drain(..count))
-            });
-            if evicted.iter().any(|(own, _)| *own == id) {
-                mix::skip(
-                    "whether later messages are kept",
-                    "so many had no answer that a limit may evict any",
-                );
-            }
-            evicted.into_iter().for_each(|(id, _)| messages::allow_removal_of(id));
-        }
-    }
-
-    /// Counts an attempt that can't land after a later one: it is confirmed, or surely had no effect.
-    pub(super) fn count_settled(&self, subject: &str) {
-        for (key, _) in self.limits(subject) {
-            LIMITED.with_borrow_mut(|all| all.entry(key.to_owned()).or_default().settled += 1);
-        }
-    }
-
     /// The state of `stream`, from its leader.
     async fn info(&mut self, stream: &str) -> Result<Value, Trouble> {
         let info = self.demand(&format!("STREAM.INFO.{stream}"), "").await?;
@@ -263,6 +218,7 @@ impl Connection {
             .to_owned();
         if readings.iter().all(|reading| reading.replica != leader) {
             let entries = self.entries(QUEUE, &info).await?;
+            limits::record_evictions(&entries);
             let contents =
                 Fact::Contents { queue: QUEUE.to_owned(), replica: leader.clone(), entries, copy: false };
             readings.push(Reading { replica: leader, facts: Ok(vec![contents]), is_copy: false });

@@ -6,7 +6,12 @@
 
 extern crate hogwash_clients as clients;
 
+mod amqp;
 mod etcd;
+mod kafka;
+mod log;
+mod nats;
+mod redis_streams;
 mod store;
 mod zookeeper;
 
@@ -17,7 +22,17 @@ use sim::stack::{Client, Deployment, Process, Role, Setting, Stack, Task};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 
-const PRODUCTS: &[&Product] = &[&etcd::PRODUCT, &zookeeper::PRODUCT];
+const PRODUCTS: &[&Product] = &[
+    &amqp::PRODUCT,
+    &amqp::ORDER,
+    &etcd::PRODUCT,
+    &kafka::PRODUCT,
+    &nats::PRODUCT,
+    &nats::ORDER,
+    &redis_streams::PRODUCT,
+    &redis_streams::ORDER,
+    &zookeeper::PRODUCT,
+];
 
 const SECOND_NS: u64 = 1_000_000_000;
 /// The breach of a server that keeps all rules.
@@ -170,7 +185,6 @@ fn failures(manual: &str) -> BTreeSet<&str> {
 fn each_rule_of_the_manual_has_a_breach_and_each_breach_has_a_rule() {
     let manual = include_str!("../../../../docs/reference/workloads.md");
     let stated = failures(manual);
-    let stated = &stated - &failures(manual.split("### Revisions").next().unwrap()); // Logs
     let planted = BTreeSet::from_iter(PRODUCTS.iter().flat_map(|it| it.breaches).map(|breach| breach.1));
     assert_eq!(Vec::from_iter(stated.difference(&planted)), [&""; 0], "these rules have no planted breach");
     assert_eq!(Vec::from_iter(planted.difference(&stated)), [&""; 0], "the manual lacks these rules");

@@ -1,6 +1,7 @@
 //! Names the files that a power loss changes.
 
 use super::tree::{Inode, Tree};
+use super::{Disk, WRITE_BACK_AGE_NS, WRITE_BACK_PERIOD_NS};
 use crate::history::NodeIndex;
 use std::collections::BTreeMap;
 
@@ -39,6 +40,22 @@ impl std::fmt::Display for LostFile {
         } else {
             write!(formatter, "{bytes} of {path}")
         }
+    }
+}
+
+impl Disk {
+    /// When the oldest data was written that isn't durable at `now_ns`.
+    pub(crate) fn oldest_unsynced_ns(&mut self, now_ns: u64) -> u64 {
+        self.write_back(now_ns);
+        self.tree.contents().filter_map(|content| content.unsynced_since_ns).min().unwrap_or(now_ns)
+    }
+}
+
+/// How far back a power loss at `now_ns` reaches. A file that has lost its name takes synced data with it.
+pub(crate) fn reach_ns(oldest_unsynced_ns: u64, files: &[LostFile], now_ns: u64) -> u64 {
+    match files.iter().any(|file| file.is_gone && file.bytes > 0) {
+        true => oldest_unsynced_ns.min(now_ns.saturating_sub(WRITE_BACK_AGE_NS + WRITE_BACK_PERIOD_NS)),
+        false => oldest_unsynced_ns,
     }
 }
 
