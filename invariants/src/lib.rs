@@ -79,6 +79,7 @@ pub mod release;
 mod run_error;
 mod storm;
 mod table;
+mod test_runners;
 pub mod tolerances;
 mod verdict;
 mod watch;

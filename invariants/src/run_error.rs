@@ -1,7 +1,8 @@
-//! Errors of a run: limits of hogwash, defects of the host and faults without a target. What follows one is no verdict.
+//! Errors of a run: limits of hogwash, defects of the host, faults without a target, and tests that ran nothing. What follows one is no verdict.
 
 use crate::formation::Formation;
 use crate::names::Names;
+use crate::test_runners::Summaries;
 use crate::tolerances::LOG_LAST_NS;
 use sim::fault::{Inject, Member};
 use sim::history::{Down, Event, Fact, NodeIndex};
@@ -34,6 +35,8 @@ pub(crate) struct RunErrors {
     is_disturbed: bool,
     /// The first command that failed before that.
     failed_command: Option<String>,
+    /// What the nodes say of their tests, in a run with stalls.
+    summaries: Option<BTreeMap<NodeIndex, Summaries>>,
     /// Its time and reason.
     pub(crate) first: Option<(u64, String)>,
 }
@@ -61,6 +64,11 @@ impl RunErrors {
             commands: plan.faults.iter().map(|fault| matches!(fault.inject, Inject::Command(_))).collect(),
             is_disturbed: false,
             failed_command: None,
+            summaries: plan
+                .faults
+                .iter()
+                .any(|fault| matches!(fault.inject, Inject::Stall(_)))
+                .then(BTreeMap::new),
             first: None,
         }
     }
@@ -76,6 +84,24 @@ impl RunErrors {
         if let (Fact::End { .. }, Some(reason)) = (&event.fact, &self.failed_command) {
             self.first.get_or_insert((u64::MAX, reason.clone()));
         }
+        if let Some(reason) = self.without_tests(event) {
+            self.first.get_or_insert((u64::MAX, reason));
+        }
+    }
+
+    /// Why the run has tested nothing, if it ends with `event`, and a program's tests were all skipped or filtered out.
+    fn without_tests(&mut self, event: &Event) -> Option<String> {
+        let summaries = self.summaries.as_mut()?;
+        if let Fact::Note { text } = &event.fact {
+            summaries.entry(event.node).or_default().read(text);
+        }
+        matches!(event.fact, Fact::End { .. }).then_some(())?;
+        let (node, line) = summaries.iter().find_map(|(node, own)| Some((node, own.without_tests()?)))?;
+        Some(format!(
+            "{} ran no test (`{line}`): check its filter, and give it the variables that it needs with `--set {}.env=NAME=value`",
+            self.names.name(*node),
+            self.roles.get(node.0 as usize)?
+        ))
     }
 
     fn error(&mut self, event: &Event) -> Option<String> {

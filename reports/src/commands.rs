@@ -37,6 +37,8 @@ mod review;
 #[cfg(not(live))]
 mod run;
 #[cfg(not(live))]
+mod set;
+#[cfg(not(live))]
 mod show;
 #[cfg(not(live))]
 mod shrink;
@@ -53,6 +55,8 @@ use anyhow::Result;
 use clap::CommandFactory;
 
 pub(crate) fn run(program: &Program, verb: Option<Verb>) -> Result<Exit> {
+    #[cfg(not(live))]
+    let verb = verb.map(|verb| set::joined(verb, program.stack.as_ref())).transpose()?;
     match verb {
         #[cfg(not(live))]
         None if program.stack.name() == scenarios::library::BUILT_IN_FOR => demo::demo(program),

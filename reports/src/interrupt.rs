@@ -8,6 +8,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// The flag of the process's one handler, and what that prints.
 static CURRENT: Mutex<Option<(Arc<AtomicBool>, &str)>> = Mutex::new(None);
 
+static HAS_COME: AtomicBool = AtomicBool::new(false);
+
+/// Whether a signal has set the [`flag`], which a command may also set itself.
+pub(crate) fn has_come() -> bool {
+    HAS_COME.load(Ordering::Relaxed)
+}
+
 /// A flag that the first Ctrl-C (or SIGTERM) sets, after printing `what`. The second ends the program.
 /// A later call gets the same flag, and replaces `what`.
 pub(crate) fn flag(what: &'static str) -> Result<Arc<AtomicBool>> {
@@ -19,7 +26,8 @@ pub(crate) fn flag(what: &'static str) -> Result<Arc<AtomicBool>> {
     let stop = Arc::new(AtomicBool::new(false));
     let stop_asked = stop.clone();
     let handler = move || {
-        if stop_asked.swap(true, Ordering::Relaxed) {
+        stop_asked.store(true, Ordering::Relaxed);
+        if HAS_COME.swap(true, Ordering::Relaxed) {
             std::process::exit(Exit::Interrupted as i32);
         }
         let what = current().as_ref().map_or(what, |(_, words)| words);

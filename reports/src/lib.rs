@@ -119,6 +119,7 @@ fn hosting(
     common: options::Common,
 ) -> program::Program {
     scenarios::statics::judge();
+    sim::host::set_store(&common.store);
     let images = Arc::new(pull::sources(&common));
     let starts = images::user_cache()
         .map(|cache| programs::StartCache::new(cache.join("starts"), scenarios::store::program_digest));

@@ -34,6 +34,14 @@ pub struct Common {
     /// The CPU time that one run may use, with its programs [default: 10min; none for `run` and `replay`]
     #[arg(long, global = true, value_name = "DURATION", value_parser = cpu_limit, help_heading = "Limits")]
     pub cpu_limit: Option<Duration>,
+    /// The memory that one run may use, with its programs [default: 4GiB; most of the host's for `run` and `replay`; none for surveys]
+    #[arg(long, global = true, value_name = "SIZE", value_parser = memory_limit, help_heading = "Limits")]
+    pub memory_limit: Option<u64>,
+}
+
+fn memory_limit(text: &str) -> Result<u64, String> {
+    let bytes = scenarios::value::size(text).filter(|bytes| *bytes > 0);
+    bytes.ok_or_else(|| "expected a size such as `8GiB`".to_owned())
 }
 
 fn cpu_limit(text: &str) -> Result<Duration, String> {

@@ -59,7 +59,9 @@ impl Program {
     /// `budget`, with what the command line says.
     #[cfg(not(live))]
     pub(crate) fn limited(&self, budget: scenarios::sandbox::Budget) -> scenarios::sandbox::Budget {
-        scenarios::sandbox::Budget { cpu: self.common.cpu_limit.unwrap_or(budget.cpu), ..budget }
+        let (cpu, memory_bytes) = (self.common.cpu_limit, self.common.memory_limit);
+        let (cpu, memory_bytes) = (cpu.unwrap_or(budget.cpu), memory_bytes.unwrap_or(budget.memory_bytes));
+        scenarios::sandbox::Budget { cpu, memory_bytes, ..budget }
     }
 
     #[cfg(not(live))]

@@ -93,7 +93,7 @@ mod store {
                 "store: data may have outlived a crash in `statics::store::VALUES`",
             ),
             ("", "report latest --check", 0, "undecided"),
-            ("", "fuzz loss.toml --seeds 1", 0, "1 undecided"),
+            ("", "fuzz loss.toml --seeds 1", 4, "1 undecided"),
             ("", "run loss.toml --check-determinism", 3, "these have changed: `statics::store::VALUES`"),
             ("statics::store::VAL", "run loss.toml", 0, "UNDECIDED"),
             ("statics::store::VALUES", "run loss.toml --strict", 0, "HELD"),

@@ -40,6 +40,9 @@ pub enum ScenarioError {
     /// A plan has a setting that the service doesn't have.
     #[error(transparent)]
     Setting(#[from] sim::stack::SettingError),
+    /// A run was given up at a signal, and has no result.
+    #[error("the run was interrupted")]
+    Interrupted,
     /// An invalid setting on the command line.
     #[error("--set {argument}: {reason}")]
     Set {

@@ -93,6 +93,11 @@ pub enum Event<'a> {
         /// Number of distinct violations in these.
         distinct: u64,
     },
+    /// The batch starts from its beginning, since its earlier results are stale.
+    Stale {
+        /// What has changed.
+        what: &'a str,
+    },
     /// A run ended.
     Ended {
         /// The run.
@@ -204,6 +209,11 @@ impl RunResult {
 pub trait Events: Sync {
     /// Handles an event.
     fn event(&self, event: &Event<'_>);
+
+    /// Whether the process has got a signal to end. The current runs are then given up, and none of them counts.
+    fn is_interrupted(&self) -> bool {
+        false
+    }
 }
 
 /// A unit of work.
@@ -216,7 +226,7 @@ enum Job<'a> {
 /// Runs the batch. Setting `stop` ends it after the current runs.
 ///
 /// # Errors
-/// If a target doesn't have its variant, or the store can't be written. A failing run never ends a batch.
+/// If a target doesn't have its variant, a program changes meanwhile, or the store can't be written. A failing run never ends a batch.
 pub fn fuzz(
     batch: &Batch,
     stack: &Arc<dyn Stack>,
@@ -237,8 +247,13 @@ pub fn fuzz(
     let journal = match &batch.store {
         Some(store) => {
             store.sweep();
-            match Journal::open(store, batch, stack.as_ref(), &mut add) {
-                Ok(journal) => journal,
+            let control =
+                Work::new(batch, stack, events, Done::default(), (Tally::default(), Journal::none()));
+            match Journal::open(store, batch, stack.as_ref(), &|entry| control.repeats(entry), &mut add) {
+                Ok((journal, changed)) => {
+                    changed.iter().for_each(|what| events.event(&Event::Stale { what }));
+                    journal
+                }
                 // A full disk is no reason not to test.
                 Err(ScenarioError::File { what: "write", path, reason }) => Journal::broken(path, reason),
                 Err(error) => return Err(error),
@@ -253,6 +268,7 @@ pub fn fuzz(
             scope.spawn(|| work.take_jobs(begun, stop));
         }
     });
+    work::lock(&work.inputs).check()?;
     let (tally, journal) = work.state.into_inner().unwrap_or_else(PoisonError::into_inner);
     let ended = work.ended.into_inner();
     let interrupted = ended && stop.load(Ordering::Relaxed);

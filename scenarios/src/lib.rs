@@ -90,6 +90,8 @@ pub mod explain;
 #[cfg(not(live))]
 pub mod fuzz;
 #[cfg(not(live))]
+pub mod identity;
+#[cfg(not(live))]
 pub mod idle;
 pub mod incident;
 pub mod kinds;

@@ -106,12 +106,12 @@ pub(crate) fn plain(
         variant: variant.map(|variant| variant.name.clone()),
         seed,
         duration_ns: scenario.duration_ns,
-        drain_ns: scenario.drain_ns,
+        drain_ns: drain_ns(overrides)?.unwrap_or(scenario.drain_ns),
         expect: expect.into_iter().map(|(law, expected)| (law, expected.to_string())).collect(),
         objectives,
         settings,
         usual,
-        secrets: crate::secrets::checked(&scenario.secrets),
+        secrets: crate::secrets::checked(&crate::secrets::with_referenced(&scenario.secrets, overrides)),
         workload: scenario.workload.clone(),
         network: scenario.network.clone(),
         disk: scenario.disk.clone(),
@@ -184,6 +184,18 @@ fn move_clocks(nodes: &mut [NodePlan], by_ns: i64) {
     nodes.iter_mut().for_each(|node| node.clock_offset_ns = node.clock_offset_ns.saturating_add(by_ns));
 }
 
+/// The override for a scenario's `drain`.
+const DRAIN: &str = "drain";
+
+fn drain_ns(overrides: &[(String, String)]) -> Result<Option<u64>, ScenarioError> {
+    let Some((name, value)) = overrides.iter().rfind(|(name, _)| name == DRAIN) else { return Ok(None) };
+    let drain_ns = sim::duration_text::parse(value).ok().filter(|ns| *ns <= crate::value::DURATION_MAX_NS);
+    drain_ns.map(Some).ok_or_else(|| ScenarioError::Set {
+        argument: format!("{name}={value}"),
+        reason: "it must be a time, such as `20min`".to_owned(),
+    })
+}
+
 /// Applies `overrides` to a system whose programs are those of `base`.
 fn apply(
     overrides: &[(String, String)],
@@ -192,7 +204,7 @@ fn apply(
     settings: &mut BTreeMap<String, String>,
     objectives: &mut Objectives,
 ) -> Result<(), ScenarioError> {
-    for (name, value) in overrides {
+    for (name, value) in overrides.iter().filter(|(name, _)| name != DRAIN) {
         if name == ERRORS_FOR {
             let wrong = |_| ScenarioError::Set {
                 argument: format!("{name}={value}"),

@@ -261,6 +261,7 @@ pub(crate) fn stored(
     let begun = Instant::now();
     let mut report = run(recording.as_ref().map(Recording::sink))?;
     report.wall = begun.elapsed();
+    let recording = recording.filter(|_| !world::CpuAccount::is_current_disturbed());
     let stored = recording.map(|recording| recording.keep(&report)).transpose();
     report.stored = stored.or_else(|error| without_store(error).map(|()| None))?;
     report.unstored = unstored;

@@ -30,7 +30,7 @@ pub struct Budget {
     /// Task polls. Stops a task that spins without time passing, after the same number of polls on every
     /// machine.
     pub polls: u64,
-    /// Growth of the process's memory.
+    /// Memory of its simulation and its programs together.
     pub memory_bytes: u64,
 }
 
@@ -67,7 +67,7 @@ pub enum Ending {
     Bug(String),
 }
 
-/// The exceeded limit.
+/// The exceeded limit, or what else has kept a run from its end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", rename_all_fields = "kebab-case")]
 pub enum Cut {
@@ -90,6 +90,8 @@ pub enum Cut {
         /// The limit.
         limit_ns: u64,
     },
+    /// The host has interfered, as by a signal to one of its programs.
+    Disturbed,
 }
 
 impl Cut {
@@ -117,7 +119,8 @@ impl fmt::Display for Cut {
             }
             Self::Polls => "a task spins: the run exceeded its budget of polls",
             Self::Wall => "the run exceeded its budget of real time",
-            Self::Memory => "the run exceeded its budget of memory",
+            Self::Memory => "the run exceeded its budget of memory (`--memory-limit`)",
+            Self::Disturbed => "the host has killed a process of the run, by a signal or for lack of memory",
             Self::Stuck => {
                 "a task loops without awaiting: the run can't be stopped, and its thread is abandoned"
             }
@@ -163,8 +166,30 @@ pub fn run_observed(
     run_until(plan, stack, sandbox, observers, &|| false)
 }
 
+/// Makes the run of `attempt` again while the host disturbs it, a few times. `attempt` also returns what its observers have seen.
+///
+/// # Errors
+/// Those of `attempt`.
+pub fn undisturbed<T>(
+    mut attempt: impl FnMut() -> Result<(Ending, T), ScenarioError>,
+    is_over: &dyn Fn() -> bool,
+) -> Result<(Ending, T), ScenarioError> {
+    const ATTEMPTS: usize = 3;
+    let mut made = attempt()?;
+    for _ in 1..ATTEMPTS {
+        if !matches!(made.0, Ending::CutOff(Cut::Disturbed)) || is_over() {
+            break;
+        }
+        made = attempt()?;
+    }
+    Ok(made)
+}
+
 /// Like [`run_observed`], but cut off once `is_over`.
-pub(crate) fn run_until(
+///
+/// # Errors
+/// Those of [`runner::run`].
+pub fn run_until(
     plan: &Plan,
     stack: &Arc<dyn Stack>,
     sandbox: &Sandbox,
@@ -213,6 +238,9 @@ pub(crate) fn run_stoppable(
     let thread = thread.expect("the machine has a thread to spare");
     loop {
         match receiver.recv_timeout(LOOK) {
+            Ok(_) | Err(RecvTimeoutError::Disconnected) if watchdog.cut() == Some(Cut::Disturbed) => {
+                return Ok(Ending::CutOff(Cut::Disturbed));
+            }
             Ok(report) => return Ok(ending(report?, watchdog.cut())),
             Err(RecvTimeoutError::Disconnected) => {
                 let payload = thread.join().expect_err("it ended without a report");

@@ -48,6 +48,15 @@ pub(crate) fn read(root: &Section<'_>) -> Secrets {
     secrets
 }
 
+/// `secrets`, and those that only `settings` name. Each of these is the variable of its name.
+pub(crate) fn with_referenced(secrets: &Secrets, settings: &[(String, String)]) -> Secrets {
+    let names = settings.iter().flat_map(|(_, value)| references(value)).map(|(_, name)| name);
+    let mut all = Secrets::from_iter(names.map(|name| (name.to_owned(), Secret::default())));
+    find_values(&mut all);
+    all.extend(secrets.clone());
+    all
+}
+
 /// A run refuses to start without it.
 pub(crate) fn read_dump(path: &str) -> Option<Arc<Dump>> {
     DumpFile::read(path.as_ref()).ok()?.secret.contents

@@ -26,6 +26,7 @@ pub const SUMMARY_VERSION: u32 = 1;
 const PLAN: &str = "plan.toml";
 const HISTORY: &str = "history.bin";
 const SUMMARY: &str = "result.json";
+const PAGE: &str = "report.html";
 #[cfg(not(live))]
 const TRACE: &str = "trace.bin";
 /// Prefix of the folders of unfinished runs.
@@ -33,7 +34,7 @@ const PARTIAL: &str = ".partial-";
 /// Locked by the process that writes an unfinished run.
 const LOCK: &str = ".lock";
 /// Locked while the folder of an unfinished run is created or cleaned up.
-const MAKING: &str = ".making";
+const MAKING: &str = sim::host::STORE_MARK;
 
 /// What produced a run, so that a replay can report changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -205,19 +206,35 @@ pub fn program_digest() -> String {
     DIGEST.clone()
 }
 
-/// Digests of files, which are only read once. All but binaries may hold a secret, so theirs are as short as its check.
+/// What tells that a file has changed, without reading it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Stamp(Option<(u64, std::time::Duration)>);
+
+impl Stamp {
+    pub(crate) fn of(path: &Path) -> Self {
+        let date = |file: &fs::Metadata| file.modified().ok()?.duration_since(std::time::UNIX_EPOCH).ok();
+        Self(path.metadata().ok().and_then(|file| Some((file.len(), date(&file)?))))
+    }
+}
+
+/// The digest of a file, which is only read again after a change. All but binaries may hold a secret, so theirs are as short as its
+/// check.
+pub(crate) fn digest(path: &Path) -> String {
+    static KNOWN: Mutex<BTreeMap<PathBuf, (Stamp, String)>> = Mutex::new(BTreeMap::new());
+    let (mut known, stamp) = (KNOWN.lock().unwrap_or_else(PoisonError::into_inner), Stamp::of(path));
+    if let Some((_, digest)) = known.get(path).filter(|(before, _)| *before == stamp) {
+        return digest.clone();
+    }
+    let digest = fs::read(path).map_or("unreadable".to_owned(), |file| {
+        blake3::hash(&file).to_hex()[..if file.starts_with(b"\x7fELF") { 16 } else { 3 }].to_owned()
+    });
+    known.insert(path.to_owned(), (stamp, digest.clone()));
+    digest
+}
+
+/// The digests of `files`, by their paths.
 pub fn digests<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> BTreeMap<String, String> {
-    static KNOWN: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
-    let mut known = KNOWN.lock().unwrap_or_else(PoisonError::into_inner);
-    let digest = |path: &PathBuf| {
-        let digest = known.entry(path.clone()).or_insert_with(|| {
-            std::fs::read(path).map_or("unreadable".to_owned(), |file| {
-                blake3::hash(&file).to_hex()[..if file.starts_with(b"\x7fELF") { 16 } else { 3 }].to_owned()
-            })
-        });
-        (path.display().to_string(), digest.clone())
-    };
-    files.into_iter().map(digest).collect()
+    files.into_iter().map(|path| (path.display().to_string(), digest(path))).collect()
 }
 
 /// These [`digests`] with the names of their files, which are the same in every checkout.
@@ -386,9 +403,8 @@ impl Partial {
         let name = format!("{scenario}-seed{}-{}", summary.seed, &summary.digest[..8]);
         let folder = self.store.folder.join(name);
         let there = StoredRun { folder: folder.clone() };
-        let same = there
-            .summary()
-            .is_ok_and(|old| old.digest == summary.digest && old.plan_digest == summary.plan_digest);
+        let old = there.summary().ok().filter(|old| old.digest == summary.digest);
+        let same = old.as_ref().is_some_and(|old| old.plan_digest == summary.plan_digest);
         if same && there.history_path().is_file() {
             // It is the latest run all the same.
             write_file(&folder.join(SUMMARY), text.as_bytes())?;
@@ -400,6 +416,10 @@ impl Partial {
         } else {
             folder
         };
+        // The page of an equal history stays true, such as after a replay on another host.
+        if old.is_some() && !is_taken {
+            let _ = fs::rename(there.page_path(), self.folder.join(PAGE));
+        }
         let _ = fs::remove_dir_all(&folder);
         let _ = fs::remove_file(self.folder.join(LOCK));
         fs::rename(&self.folder, &folder).map_err(|error| cannot("write", &folder, &error))?;
@@ -464,6 +484,11 @@ impl StoredRun {
     /// The path of its summary, which is written when the run ends.
     pub fn summary_path(&self) -> PathBuf {
         self.folder.join(SUMMARY)
+    }
+
+    /// The path of its page, if one is written.
+    pub fn page_path(&self) -> PathBuf {
+        self.folder.join(PAGE)
     }
 
     /// Path of the history.

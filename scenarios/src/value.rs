@@ -199,8 +199,8 @@ pub fn rate(most: f64) -> impl Fn(&DeValue<'_>) -> Result<f64, Wrong> {
     }
 }
 
-/// Bytes: `8GiB`, `512MB`, or a whole number.
-pub fn bytes(least: u64, most: u64) -> impl Fn(&DeValue<'_>) -> Result<u64, Wrong> {
+/// The bytes of a size such as `8GiB` or `512MB`.
+pub fn size(text: &str) -> Option<u64> {
     const UNITS: [(&str, u64); 9] = [
         ("TiB", 1 << 40),
         ("GiB", 1 << 30),
@@ -212,14 +212,16 @@ pub fn bytes(least: u64, most: u64) -> impl Fn(&DeValue<'_>) -> Result<u64, Wron
         ("KB", 1000),
         ("B", 1),
     ];
+    let (count, of) = UNITS.iter().find_map(|(unit, of)| Some((text.strip_suffix(unit)?, of)))?;
+    count.trim().parse::<u64>().ok()?.checked_mul(*of)
+}
+
+/// Bytes: `8GiB`, `512MB`, or a whole number.
+pub fn bytes(least: u64, most: u64) -> impl Fn(&DeValue<'_>) -> Result<u64, Wrong> {
     move |value| {
         let size = match value {
             DeValue::Integer(_) => whole(least, most)(value).ok(),
-            DeValue::String(text) => {
-                UNITS.iter().find_map(|(unit, of)| Some((text.strip_suffix(unit)?, of))).and_then(
-                    |(count, of)| count.trim().parse::<u64>().ok().and_then(|count| count.checked_mul(*of)),
-                )
-            }
+            DeValue::String(text) => size(text),
             _ => None,
         };
         let example = if most < 8 << 30 { "4KiB" } else { "8GiB" };

@@ -68,6 +68,8 @@ pub struct Coverage {
     pub faults: BTreeMap<(&'static str, String), u64>,
     /// Files of the machine that unedited programs ran: programs and libraries.
     pub files: BTreeSet<std::path::PathBuf>,
+    /// The folders of a project that they listed or got a copy of, and the links of the machine that they followed.
+    pub names: BTreeSet<std::path::PathBuf>,
     /// The cases that it tried.
     pub cases: BTreeSet<Case>,
     /// The first [`MOMENTS_MAX`] calls and marks that came while a fault waited for one, in order.

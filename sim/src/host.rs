@@ -7,7 +7,7 @@ use crate::plan::Plan;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, LazyLock};
+use std::sync::{Arc, LazyLock, OnceLock};
 
 /// The setting with the `PATH`.
 pub const PATH: &str = "workload.host-path";
@@ -36,6 +36,11 @@ static OWN: LazyLock<[u32; 2]> = LazyLock::new(|| {
     // Nobody, on a system that doesn't say.
     ["Uid:", "Gid:"].map(|name| effective(name).unwrap_or(65_534))
 });
+
+/// The folder in which this process stores its runs.
+static STORE: OnceLock<PathBuf> = OnceLock::new();
+/// A file that every folder of runs has.
+pub const STORE_MARK: &str = ".making";
 
 /// What a plan says about its host.
 #[derive(Clone, Default)]
@@ -115,6 +120,38 @@ pub fn locate(path: &Path) -> PathBuf {
         path.strip_prefix(&folder).map_or(folder.join(path), |below| Path::new(".").join(below))
     });
     other.filter(|other| other.exists()).unwrap_or_else(|| path.to_owned())
+}
+
+/// The folder from which the relative paths among `words` start: the current one, unless only the plan's own has one of them.
+pub fn start_folder(words: &[String]) -> PathBuf {
+    let has_more = |folder: &Arc<Path>| {
+        words
+            .iter()
+            .map(Path::new)
+            .any(|word| word.is_relative() && !word.exists() && folder.join(word).exists())
+    };
+    let pinned = PINNED.with_borrow(|pinned| pinned.folder.clone()).filter(has_more);
+    pinned.map_or_else(|| PathBuf::from("."), |folder| folder.to_path_buf())
+}
+
+/// Names the folder in which this process stores its runs.
+pub fn set_store(folder: &Path) {
+    STORE.get_or_init(|| std::path::absolute(folder).unwrap_or_else(|_| folder.to_owned()));
+}
+
+/// Whether `folder` is a folder of runs, or holds nothing else. Programs don't see those in a project, since each run changes them.
+pub fn is_own_folder(folder: &Path) -> bool {
+    if !folder.symlink_metadata().is_ok_and(|file| file.is_dir()) {
+        return false;
+    }
+    let is_store = |store: &PathBuf| {
+        store.file_name() == folder.file_name() && store.canonicalize().ok() == folder.canonicalize().ok()
+    };
+    let holds_only_own = || {
+        let mut entries = folder.read_dir().into_iter().flatten().flatten().peekable();
+        entries.peek().is_some() && entries.all(|entry| is_own_folder(&entry.path()))
+    };
+    STORE.get().is_some_and(is_store) || folder.join(STORE_MARK).exists() || holds_only_own()
 }
 
 /// `plan` with the host that its run has had, which used these `files`. Only programs depend on one.

@@ -3,6 +3,8 @@
 use super::file::Run;
 use super::outcome::{Frame, Outcome, OutcomeObserver};
 use anyhow::{Context, Result, bail};
+use scenarios::identity::{self, Inputs};
+use scenarios::runner::RunReport;
 use scenarios::sandbox::{self, Budget, Cut, Ending, Sandbox};
 use scenarios::store::{plan_digest, program_digest};
 use scenarios::trunk::Trunks;
@@ -104,7 +106,7 @@ pub struct Batch<'a> {
     pub jobs: usize,
     /// The file for results, if they are to be kept.
     pub ledger: Option<&'a Path>,
-    /// Stops the batch after the current runs.
+    /// Stops the batch. The current runs are given up, since the signal that sets it may have reached their programs too.
     pub stop: &'a AtomicBool,
 }
 
@@ -115,7 +117,7 @@ struct Header {
     program: String,
 }
 
-/// Every other line: a run that ended normally. Others are tried again by the next review.
+/// Every other line but those with inputs: a run that ended normally. Others are tried again by the next review.
 #[derive(Serialize, Deserialize)]
 struct Line {
     /// How the outcome was measured.
@@ -129,6 +131,9 @@ struct Kept {
     done: BTreeMap<String, Ran>,
     ledger: Option<File>,
     written: std::io::Result<()>,
+    /// What the runs have used of the host, and how much of that is in the file.
+    inputs: Inputs,
+    inputs_written: usize,
 }
 
 impl Kept {
@@ -136,7 +141,8 @@ impl Kept {
         if let (Ran::Ended(outcome), Some(file), Ok(())) = (&ran, &mut self.ledger, &self.written) {
             let (measured, plan) = (measured.to_owned(), plan.to_owned());
             let line = Line { measured, plan, outcome: (**outcome).clone() };
-            self.written = file.write_all(json_line(&line).as_bytes());
+            let inputs = self.inputs.line(&mut self.inputs_written).map(|line| json_line(&line));
+            self.written = file.write_all((inputs.unwrap_or_default() + &json_line(&line)).as_bytes());
         }
         self.done.insert(plan.to_owned(), ran);
     }
@@ -150,7 +156,7 @@ impl Batch<'_> {
     /// Runs those of `plans` that aren't done yet, and equal ones only once.
     ///
     /// # Errors
-    /// If the ledger can't be read or written, or is in use by another review. A failed run doesn't end the batch.
+    /// If the ledger can't be read or written, or is in use by another review, or if a program changes meanwhile. A failed run doesn't end the batch.
     pub fn run(&self, plans: &[&Plan], watcher: &dyn Watcher) -> Result<Runs> {
         self.resume(Runs::default(), plans.iter().map(|plan| (*plan, None)), watcher)
     }
@@ -177,26 +183,34 @@ impl Batch<'_> {
         let trunks = has_boots.then(|| Trunks::new(jobs));
         watcher.begin(wanted.len() as u64, done.len() as u64);
         let next = AtomicUsize::new(0);
-        let kept = Mutex::new(Kept { done, ledger, written: Ok(()) });
+        let kept =
+            Mutex::new(Kept { done, ledger, written: Ok(()), inputs: Inputs::default(), inputs_written: 0 });
         std::thread::scope(|scope| {
             for _ in 0..jobs.max(1) {
                 scope.spawn(|| {
                     while !self.stop.load(Ordering::Relaxed) {
                         let place = next.fetch_add(1, Ordering::Relaxed);
                         let Some((digest, (plan, frame))) = left.get(place) else { return };
-                        let ran = self.one(plan, frame.as_ref(), trunks.clone());
-                        kept.lock().unwrap_or_else(PoisonError::into_inner).add(&measured, digest, ran);
+                        let (ran, report) = self.one(plan, frame.as_ref(), trunks.clone());
+                        let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
+                        report.iter().for_each(|report| kept.inputs.add(report));
+                        if self.stop.load(Ordering::Relaxed) || kept.inputs.check().is_err() {
+                            return;
+                        }
+                        kept.add(&measured, digest, ran);
+                        drop(kept);
                         watcher.ended();
                     }
                 });
             }
         });
         let kept = kept.into_inner().unwrap_or_else(PoisonError::into_inner);
+        kept.inputs.check()?;
         kept.written.context("cannot keep the review's runs")?;
         Ok(Runs(kept.done))
     }
 
-    /// Opens and locks the ledger, and reads the runs in it that were measured in the same way.
+    /// Opens and locks the ledger, and reads the runs in it that were measured in the same way, with the same programs and files.
     fn open(&self, measured: &str) -> Result<(Option<File>, BTreeMap<String, Ran>)> {
         let Some(path) = self.ledger else { return Ok((None, BTreeMap::new())) };
         let cannot = || format!("cannot keep the review's runs in `{}`", path.display());
@@ -219,7 +233,9 @@ impl Batch<'_> {
         let mut lines = text.lines();
         let header = Header { v: LEDGER_VERSION, program: program_digest() };
         let first = lines.next().and_then(|line| serde_json::from_str::<Header>(line).ok());
-        if first.as_ref() != Some(&header) {
+        let inputs = lines.clone().filter_map(|line| serde_json::from_str::<identity::Line>(line).ok());
+        let inputs = Vec::from_iter(inputs.flat_map(|line| line.inputs));
+        if first.as_ref() != Some(&header) || identity::changed(&inputs).is_some() {
             file.set_len(0).with_context(cannot)?;
             file.write_all(json_line(&header).as_bytes()).with_context(cannot)?;
             return Ok((Some(file), BTreeMap::new()));
@@ -231,17 +247,27 @@ impl Batch<'_> {
         Ok((Some(file), done))
     }
 
-    fn one(&self, plan: &Plan, frame: Option<&Frame>, trunks: Option<Trunks>) -> Ran {
-        let (observer, outcome) = OutcomeObserver::new(plan, self.run);
-        let observer = frame.into_iter().fold(observer, OutcomeObserver::within);
+    fn one(
+        &self,
+        plan: &Plan,
+        frame: Option<&Frame>,
+        trunks: Option<Trunks>,
+    ) -> (Ran, Option<Box<RunReport>>) {
         let sandbox = Sandbox { budget: self.budget, trunks, ..Sandbox::default() };
-        match sandbox::run_observed(plan, self.stack, &sandbox, vec![Box::new(observer)]) {
-            Ok(Ending::Ended(_)) => {
-                Ran::Ended(Box::new(outcome.lock().unwrap_or_else(PoisonError::into_inner).clone()))
-            }
-            Ok(Ending::CutOff(cut)) => Ran::CutOff(cut),
-            Ok(Ending::Bug(message)) => Ran::Bug(message),
-            Err(error) => Ran::Bug(error.to_string()),
+        let is_over = || self.stop.load(Ordering::Relaxed);
+        let attempt = || {
+            let (observer, outcome) = OutcomeObserver::new(plan, self.run);
+            let observer = frame.into_iter().fold(observer, OutcomeObserver::within);
+            Ok((sandbox::run_until(plan, self.stack, &sandbox, vec![Box::new(observer)], &is_over)?, outcome))
+        };
+        match sandbox::undisturbed(attempt, &is_over) {
+            Ok((Ending::Ended(report), outcome)) => (
+                Ran::Ended(Box::new(outcome.lock().unwrap_or_else(PoisonError::into_inner).clone())),
+                Some(report),
+            ),
+            Ok((Ending::CutOff(cut), _)) => (Ran::CutOff(cut), None),
+            Ok((Ending::Bug(message), _)) => (Ran::Bug(message), None),
+            Err(error) => (Ran::Bug(error.to_string()), None),
         }
     }
 }

@@ -48,7 +48,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         batch.name(program.stack.as_ref())
     };
     started.keep(&program.store(), &name);
-    let stop = interrupt::flag("current runs will be finished")?;
+    let stop = interrupt::flag("the results so far follow")?;
     let is_compose = matches!(&crate::compose::with_declared(&arguments.scenarios)[..], [word] if crate::compose::is_file(word));
     let lines =
         Lines::new(program, (arguments.fail_fast || is_compose).then(|| stop.clone()), arguments.fail_fast);
@@ -80,6 +80,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         left,
         failed_fast,
         all_marks: arguments.require_coverage,
+        is_strict: arguments.strict,
         sweeps: &sweeps,
     };
     let finished = finish(program, &summary, &how)?;
@@ -87,12 +88,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         let files = remote::publish(&program.common.store, url)?;
         eprintln!("{} of this store are in {url} now", counted(files, "file"));
     }
-    let wants_stalls = arguments.stalls || !arguments.program.is_empty();
-    Ok(match exit(program, &summary, &how, &finished) {
-        Exit::Success if wants_stalls && summary.without_fault == summary.runs => Exit::NothingRan,
-        Exit::Success if arguments.strict && finished.is_weak => Exit::Undecided,
-        exit => exit,
-    })
+    Ok(exit(program, &summary, &how, &finished))
 }
 
 /// Says what the systems of the batch are taken for, and which versions of known products they run. Drawn limits are in each run's own summary.
@@ -162,6 +158,7 @@ fn started(arguments: &FuzzArgs, selection: &Selection) -> Result<Started> {
         open: selection.scenarios.iter().flat_map(|one| &one.faults).any(|fault| fault.harm.kind().is_none()),
         unreadable: selection.unreadable.clone(),
         arguments: std::env::args().skip(1).collect(),
+        program: test_program::portable(&arguments.program),
     })
 }
 
@@ -212,6 +209,8 @@ pub(super) struct Finish<'a> {
     pub(super) failed_fast: bool,
     /// Whether every coverage mark must be reached.
     pub(super) all_marks: bool,
+    /// Whether what is left untested fails it.
+    pub(super) is_strict: bool,
     /// What it covered, if the batch is a sweep.
     pub(super) sweeps: &'a [Swept],
 }
@@ -224,7 +223,7 @@ pub(super) struct Finished {
     pub(super) unwritten: bool,
 }
 
-/// Prints the results. Failures come last, because that is where readers of a log start.
+/// Prints the results. Failures come last, because that is where readers of a log start. Pages take long, so they follow all else.
 pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> Result<Finished> {
     let failures = summary.failures.iter().enumerate();
     let failures =
@@ -270,6 +269,7 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
     if let Err(error) = &written {
         eprintln!("error: `{}` cannot be written: {error}", how.junit.unwrap_or(Path::new("")).display());
     }
+    failures::write_pages(program, &report.failures, !summary.timed_out);
     let is_idle =
         [&results.idle, &results.without_effect, &summary.untested].iter().any(|list| !list.is_empty());
     let has_gaps = |swept: &Swept| {
@@ -446,7 +446,6 @@ fn show_marks(program: &Program, summary: &Summary, required: bool) {
 pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finished: &Finished) -> Exit {
     let blind = how.all_marks && !never_reached(program, summary).is_empty();
     let unreadable = !how.started.unreadable.is_empty();
-    let struck_nothing = !how.sweeps.is_empty() && summary.without_fault == summary.runs;
     let capped: u64 = how.sweeps.iter().map(Swept::capped).sum();
     if summary.interrupted {
         Exit::Interrupted
@@ -463,7 +462,12 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
         Exit::Violation
     } else if summary.lost > 0 || finished.unwritten {
         Exit::Usage
-    } else if summary.runs == 0 || struck_nothing || summary.nothing_served > 0 || summary.errors > capped {
+    } else if summary.without_fault == summary.runs || summary.nothing_served > 0 || summary.errors > capped {
+        Exit::NothingRan
+    } else if how.is_strict && finished.is_weak {
+        Exit::Undecided
+    } else if summary.runs <= summary.without_fault + summary.undecided + summary.errors {
+        // No run has passed.
         Exit::NothingRan
     } else {
         Exit::Success

@@ -13,7 +13,13 @@ use sim::text::counted;
 
 pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
     let stores = (1..).zip(&arguments.stores).map(|(number, store)| at_hand(program, number, store));
-    let stores = stores.collect::<Result<Vec<Store>>>()?;
+    let mut stores = stores.collect::<Result<Vec<Store>>>()?;
+    // A shard that was lost before its start has no folder.
+    if arguments.partial && stores.iter().any(|store| store.folder().exists()) {
+        for lost in stores.extract_if(.., |store| !store.folder().exists()) {
+            eprintln!("note: `{}` is missing", lost.folder().display());
+        }
+    }
     if let Some(merged) = super::applications::merge_survey(program, arguments, &stores) {
         return merged;
     }
@@ -59,11 +65,11 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
         left: merged.missing,
         failed_fast: false,
         all_marks: arguments.require_coverage,
+        is_strict: arguments.strict,
         sweeps: &sweeps,
     };
     let finished = fuzz::finish(program, &merged.summary, &how)?;
-    let exit = fuzz::exit(program, &merged.summary, &how, &finished);
-    Ok(if exit == Exit::Success && arguments.strict && finished.is_weak { Exit::Undecided } else { exit })
+    Ok(fuzz::exit(program, &merged.summary, &how, &finished))
 }
 
 /// The store, or its download if it is a URL. The download is kept, so that its runs can be replayed.

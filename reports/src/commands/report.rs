@@ -71,7 +71,7 @@ pub(crate) fn report(program: &Program, arguments: &ReportArgs) -> Result<Exit> 
             github::annotations(&run, &reproduce)
         }
     };
-    let page = (arguments.format == ReportFormat::Html).then(|| run.folder.join("report.html"));
+    let page = (arguments.format == ReportFormat::Html).then(|| stored.page_path());
     match arguments.output.as_ref().or(page.as_ref()) {
         Some(path) => {
             let written = std::fs::write(path, text);

@@ -130,7 +130,7 @@ fn of_file(program: &Program, arguments: &ReviewArgs) -> Result<Reviewed> {
     let mut review = Review::parse(&source, &origin, stack)?;
     let has_seeds = states(&source, "seeds");
     set_seeds(arguments, &mut review, !has_seeds && !states(&source, "mitigation-seeds"));
-    let stop = interrupt::flag("current runs will be finished; the same command continues from there")?;
+    let stop = interrupt::flag("the same command continues from here")?;
     let ledger = folder(program).join(LEDGER);
     let batch = Batch {
         stack: &program.stack,

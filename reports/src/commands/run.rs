@@ -243,7 +243,7 @@ pub(super) fn within_limits<T>(
     let at = readable(report(&result).simulated_ns);
     match cut {
         None => Ok(result),
-        Some(Cut::Memory) => bail!(
+        Some(Cut::Memory) if program.common.memory_limit.is_none() => bail!(
             "after {at}, the run needs more than {} MB, most of this machine's free memory: lower its rate, clients or nodes",
             budget.memory_bytes / 1_000_000
         ),

@@ -66,6 +66,8 @@ pub(crate) struct Started {
     pub(crate) unreadable: Vec<(String, String)>,
     /// The arguments of the whole batch.
     pub(crate) arguments: Vec<String>,
+    /// The command of its test program, if it has one.
+    pub(crate) program: Vec<String>,
 }
 
 impl Started {
@@ -106,6 +108,14 @@ impl Started {
             let folder = plan.map(|path| format!("replay {}", operand(&path.display().to_string())));
             let words: Vec<String> = self.arguments.iter().map(|word| quoted(word)).collect();
             return format!("{call} {}", folder.unwrap_or_else(|| words.join(" ")));
+        }
+        if !self.program.is_empty() {
+            // Its scenario is only in the store.
+            let set =
+                self.set.iter().map(|(name, value)| format!(" --set {}", quoted(&format!("{name}={value}"))));
+            let (set, words) =
+                (String::from_iter(set), Vec::from_iter(self.program.iter().map(|word| quoted(word))));
+            return format!("{call} fuzz --base {} --seeds 1{set} -- {}", run.seed, words.join(" "));
         }
         let scenario = self.files.get(&run.scenario).unwrap_or(&run.scenario).clone();
         let commit = self.commit.clone().filter(|_| depends_on_commit(call, &scenario));

@@ -231,7 +231,7 @@ fn a_failed_batch_on_github_tells_its_failures_everywhere() {
 }
 
 #[test]
-fn one_interrupt_finishes_the_runs_under_way_and_says_what_there_is() {
+fn one_interrupt_says_what_there_is() {
     let folder = tempfile::tempdir().unwrap();
     let store = folder.path().join("store");
     let child = fuzz(folder.path(), "store", 100_000, &["--jobs", "1"]).spawn().unwrap();
@@ -245,15 +245,13 @@ fn one_interrupt_finishes_the_runs_under_way_and_says_what_there_is() {
     assert_eq!(in_ledger(&store), seeds);
     let errors = String::from_utf8(output.stderr).unwrap();
     assert!(
-        errors.contains("100000 runs") && errors.contains("interrupted: current runs will be finished"),
+        errors.contains("100000 runs") && errors.contains("interrupted: the results so far follow"),
         "{errors}"
     );
 }
 
-#[test]
-fn a_second_interrupt_ends_at_once() {
-    let folder = tempfile::tempdir().unwrap();
-    // A run of several minutes, so it is still running when this test stops it.
+/// Interrupts a batch `times` times during a run of several minutes. Its JUnit file is `junit.xml` in `folder`.
+fn interrupted_in_a_long_run(folder: &tempfile::TempDir, times: usize) -> std::process::Output {
     let baseline = include_str!("../../../scenarios/steady/baseline.toml");
     let long = baseline.replace("duration = \"120s\"", "duration = \"10h\"").replace("50/s", "5/s");
     assert!(long.contains("10h") && long.contains("\"5/s\""));
@@ -261,6 +259,7 @@ fn a_second_interrupt_ends_at_once() {
     let steady = ["fuzz", "long.toml", "--seeds", "1", "--jobs", "1", "--message-format", "json"];
     let mut child = Command::new(env!("CARGO_BIN_EXE_hogwash"))
         .args(steady)
+        .args(["--junit", "junit.xml"])
         .current_dir(folder.path())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
@@ -278,10 +277,27 @@ fn a_second_interrupt_ends_at_once() {
     }
     signal(&child, "INT");
     assert!(errors.next().unwrap().starts_with("interrupted: "));
-    signal(&child, "INT");
-    let output = child.wait_with_output().unwrap();
+    (1..times).for_each(|_| signal(&child, "INT"));
+    child.wait_with_output().unwrap()
+}
+
+#[test]
+fn an_interrupt_gives_up_the_run_under_way_and_writes_the_results() {
+    let folder = tempfile::tempdir().unwrap();
+    let output = interrupted_in_a_long_run(&folder, 1);
+    let (seeds, last) = printed(&output);
+    assert_eq!((output.status.code(), seeds.len(), &last["not-tried"]), (Some(130), 0, &1.into()));
+    assert!(std::fs::read_to_string(folder.path().join("junit.xml")).unwrap().contains("not tried"));
+}
+
+#[test]
+fn a_second_interrupt_ends_at_once() {
+    let folder = tempfile::tempdir().unwrap();
+    // Nobody reads this pipe, so the first interrupt waits for ever.
+    assert!(Command::new("mkfifo").arg(folder.path().join("junit.xml")).status().unwrap().success());
+    let output = interrupted_in_a_long_run(&folder, 2);
     assert_eq!(output.status.code(), Some(130));
-    assert!(output.stdout.is_empty(), "the run was not waited for");
+    assert!(output.stdout.is_empty(), "the results were not waited for");
 }
 
 #[test]

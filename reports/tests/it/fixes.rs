@@ -290,7 +290,7 @@ fn shards_and_continued_sweeps_try_what_one_sweep_does() {
         1,
         &["began anew, since `dog` has changed"],
     );
-    folder.expect("merge a b --partial", 2, &["different sweeps: `dog` differs"]);
+    folder.expect("merge a b --partial", 2, &["different systems: `dog` differs"]);
 }
 
 #[test]

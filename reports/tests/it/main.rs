@@ -41,6 +41,8 @@ mod gallery;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod hosts;
 mod house;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod identity;
 mod images;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod inspect;

@@ -128,8 +128,8 @@ fn a_test_program_needs_no_scenario() {
     assert_eq!(project.failing_seed(4, "-- app/seats right"), None);
     let (code, text) = project.hogwash("fuzz --seeds 100 --fail-fast --jobs 1 -- app/seats racy");
     assert!(code == 1 && text.contains("a seat was sold twice"), "{text}");
-    let again = text.split_once(" run target/").unwrap().1.lines().next().unwrap();
-    assert_eq!(project.hogwash(&format!("run target/{again}")).0, 1, "{again}");
+    let again = text.split_once(" fuzz --base ").unwrap().1.lines().next().unwrap();
+    assert_eq!(project.hogwash(&format!("fuzz --base {again}")).0, 1, "{again}");
     let (code, text) = project.hogwash("fuzz -- app/missing");
     assert!(code == 2 && text.contains("there is no test program `app/missing`"), "{text}");
 }

@@ -197,7 +197,7 @@ impl Project {
         let hidden = outside.hidden(&secrets::project_names(name.as_deref(), &whole));
         notes.iter_mut().for_each(|note| *note = printable(note, &hidden));
         let project = Self {
-            title: title(name, &whole),
+            title: title(name.or_else(|| arguments.tests_cluster.then(|| by_services(&services))), &whole),
             prefix: project,
             hidden,
             files: arguments.compose_files(&whole).iter().map(|file| files::whole(file)).collect(),
@@ -392,6 +392,15 @@ fn complete(
 
 fn printable(note: &str, hidden: &secrets::Hidden) -> String {
     sim::text::harmless(&hidden.conceal(note).replace('\n', " "))
+}
+
+/// A name for a project without one, which is the same in every checkout. The draws of its seeds depend on it.
+fn by_services(services: &[Service]) -> String {
+    const NAMED_MOST: usize = 3;
+    let mut names = Vec::from_iter(services.iter().map(|service| service.name.as_str()));
+    names.sort_unstable();
+    let more = names.split_off(names.len().min(NAMED_MOST)).len();
+    names.join("-") + &if more > 0 { format!("-and-{more}-more") } else { String::new() }
 }
 
 /// That of a project with this `name`, or else of the folder of its `file`.

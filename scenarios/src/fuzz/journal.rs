@@ -4,14 +4,17 @@
 use super::happened::Faults;
 use super::{Batch, Place, Run, RunResult, Shard, Target, place};
 use crate::error::ScenarioError;
+use crate::identity::{self, Input, Inputs};
 use crate::plan_file;
 use crate::planner;
+use crate::sandbox::Cut;
 use crate::store::{Provenance, Store, StoredRun, cannot, program_digest};
 use serde::{Deserialize, Serialize};
 use sim::stack::Stack;
+use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 /// Format version of journals.
 const JOURNAL_VERSION: u32 = 3;
@@ -91,6 +94,13 @@ pub(super) struct Entry {
     pub(super) faults: Faults,
 }
 
+impl Entry {
+    /// Whether the host has disturbed its run, which the next command makes again.
+    pub(super) fn is_disturbed(&self) -> bool {
+        self.result == RunResult::CutOff(Cut::Disturbed)
+    }
+}
+
 mod folder {
     use super::{PathBuf, StoredRun};
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
@@ -121,6 +131,8 @@ pub(super) enum Journal {
 pub(super) struct Held {
     path: PathBuf,
     file: File,
+    /// Number of inputs that this command has written.
+    written: usize,
     _lock: File,
 }
 
@@ -133,50 +145,59 @@ impl Journal {
         Self::Broken(path, reason)
     }
 
-    /// Opens the journal of `batch`, and calls `each` for its runs.
+    /// Opens the journal of `batch`, and calls `each` for its runs. Returns what has changed, if that makes it begin anew. `repeats`
+    /// says whether a run still has its result.
     pub(super) fn open(
         store: &Store,
         batch: &Batch,
         stack: &dyn Stack,
+        repeats: &dyn Fn(&Entry) -> bool,
         each: &mut dyn FnMut(Entry),
-    ) -> Result<Self, ScenarioError> {
+    ) -> Result<(Self, Option<String>), ScenarioError> {
         let folder = store.folder().join(FOLDER);
         std::fs::create_dir_all(&folder).map_err(|error| cannot("write", &folder, &error))?;
         let header = header(batch, stack);
         let name = header.name();
         let lock_path = folder.join(format!("{name}{LOCK}"));
         let lock = File::create(&lock_path).map_err(|error| cannot("write", &lock_path, &error))?;
-        let path = folder.join(name + OPEN);
+        let (path, done) = (folder.join(format!("{name}{OPEN}")), folder.join(name + DONE));
         if let Err(TryLockError::WouldBlock) = lock.try_lock() {
             let reason = "another hogwash is at work on this batch in this store".to_owned();
             return Err(ScenarioError::File { what: "use", path: path.display().to_string(), reason });
         }
+        // A merge would take the finished results for those of this batch.
+        if stale(&done, &header, &|_| true).is_some() {
+            let _ = std::fs::remove_file(done);
+        }
+        let changed = stale(&path, &header, repeats);
         let file = || OpenOptions::new().read(true).append(true).create(true).open(&path);
         let file = file().map_err(|error| cannot("read", &path, &error))?;
         let (begin, mut is_first, mut is_same) = (json(&header), true, false);
         let whole = lines(&file, &mut |line| {
             if std::mem::take(&mut is_first) {
-                is_same = line == begin.as_bytes();
+                is_same = changed.is_none() && line == begin.as_bytes();
             } else if is_same && let Ok(entry) = serde_json::from_slice(line) {
                 each(entry);
             }
         });
         let whole = whole.map_err(|error| cannot("read", &path, &error))?;
-        // Otherwise it is new, from another build, or has a damaged first line.
+        // Otherwise it is new, stale, or has a damaged first line.
         let anew = || file.set_len(0).and_then(|()| (&file).write_all((begin + "\n").as_bytes()));
         let begun = if is_same { file.set_len(whole) } else { anew() };
         begun.map_err(|error| cannot("write", &path, &error))?;
-        Ok(Self::Open(Held { path, file, _lock: lock }))
+        Ok((Self::Open(Held { path, file, written: 0, _lock: lock }), changed))
     }
 
-    pub(super) fn add(&mut self, entry: &Entry) -> Result<(), ScenarioError> {
+    /// Adds `entry`, after the `inputs` that it lacks.
+    pub(super) fn add(&mut self, entry: &Entry, inputs: &Inputs) -> Result<(), ScenarioError> {
         match self {
             Self::None => Ok(()),
             Self::Broken(path, reason) => {
                 Err(ScenarioError::File { what: "write", path: path.clone(), reason: reason.clone() })
             }
-            Self::Open(Held { path, file, .. }) => {
-                let line = json(entry) + "\n";
+            Self::Open(Held { path, file, written, .. }) => {
+                let inputs = inputs.line(written).map(|line| json(&line) + "\n").unwrap_or_default();
+                let line = inputs + &json(entry) + "\n";
                 file.write_all(line.as_bytes()).map_err(|error| cannot("write", path, &error))
             }
         }
@@ -189,6 +210,37 @@ impl Journal {
             path.file_name().map(|name| name.to_string_lossy().replace(OPEN, DONE)).unwrap_or_default();
         std::fs::rename(path, path.with_file_name(name)).map_err(|error| cannot("write", path, &error))
     }
+}
+
+/// What the journal at `path` has besides its results: its header, the inputs of its runs, and the first run that has ended normally.
+fn summarize(path: &Path) -> std::io::Result<(Option<Header>, Vec<Input>, Option<Entry>)> {
+    let (mut header, mut inputs, mut first) = (None, Vec::new(), None);
+    lines(&File::open(path)?, &mut |line| {
+        if header.is_none() {
+            header = serde_json::from_slice(line).ok();
+        } else if line.starts_with(br#"{"inputs""#) {
+            inputs.extend(
+                serde_json::from_slice(line).into_iter().flat_map(|line: identity::Line| line.inputs),
+            );
+        } else if first.is_none() {
+            first = serde_json::from_slice(line)
+                .ok()
+                .filter(|one: &Entry| matches!(one.result, RunResult::Ended(_)));
+        }
+    })?;
+    Ok((header, inputs, first))
+}
+
+/// What has changed since the runs of the journal at `path`, in words. Programs read some files unnoticed, so one run is repeated.
+fn stale(path: &Path, now: &Header, repeats: &dyn Fn(&Entry) -> bool) -> Option<String> {
+    let (header, inputs, first) = summarize(path).ok()?;
+    if header?.program != now.program {
+        return Some("the build of hogwash".to_owned());
+    }
+    identity::changed(&inputs).or_else(|| {
+        let first = first.filter(|first| !inputs.is_empty() && !repeats(first))?;
+        Some(format!("the run of seed {}", first.run.seed))
+    })
 }
 
 /// Ends the batch called `name`, whose runs aren't all done, so that the next identical one starts from the beginning.
@@ -207,6 +259,11 @@ pub(super) struct Left {
 }
 
 impl Left {
+    /// The inputs of its runs.
+    pub(super) fn inputs(&self) -> Result<Vec<Input>, ScenarioError> {
+        summarize(&self.path).map(|(_, inputs, _)| inputs).map_err(|error| cannot("read", &self.path, &error))
+    }
+
     /// Calls `each` for its runs, in the order in which they ended.
     pub(super) fn runs(&self, each: &mut dyn FnMut(Entry)) -> Result<(), ScenarioError> {
         let mut show = |line: &[u8]| {
@@ -280,16 +337,25 @@ fn json(value: &impl Serialize) -> String {
     serde_json::to_string(value).expect("a journal is JSON")
 }
 
+/// Removes the names that Compose gives containers, which begin with the name of the project's folder. A program that uses one has it
+/// in its command or its files.
+fn without_containers(settings: &mut BTreeMap<String, String>) {
+    for (_, aliases) in settings.iter_mut().filter(|(name, _)| name.ends_with(".aliases")) {
+        *aliases = Vec::from_iter(aliases.split(' ').filter(|alias| !alias.ends_with("-{number}"))).join(" ");
+    }
+}
+
 pub(super) fn header(batch: &Batch, stack: &dyn Stack) -> Header {
     let mut hasher = blake3::Hasher::new();
     for target in &batch.targets {
-        let plan = planner::plan(&target.scenario, stack, target.variant.as_deref(), 0, &batch.overrides);
-        hasher.update(plan.map(|plan| plan_file::write(&plan)).unwrap_or_default().as_bytes());
-        hasher.update(format!("{:?}", target.scenario).as_bytes());
+        let mut scenario = target.scenario.clone();
+        without_containers(&mut scenario.settings);
+        let plan = planner::plan(&scenario, stack, target.variant.as_deref(), 0, &batch.overrides);
+        let plan = plan.map(|plan| plan_file::write(&plan)).unwrap_or_default();
+        hasher.update(identity::without_place(&format!("{plan}{scenario:?}")).as_bytes());
     }
     for (name, plan) in &batch.regressions {
-        hasher.update(name.as_bytes());
-        hasher.update(plan_file::write(plan).as_bytes());
+        hasher.update(identity::without_place(&format!("{name}{}", plan_file::write(plan))).as_bytes());
     }
     let Batch { base, seeds, shard, twice, .. } = batch;
     hasher.update(format!("{base} {seeds} {} {twice}", shard.of).as_bytes());

@@ -5,6 +5,7 @@ use super::journal::{self, Left};
 use super::tally::Tally;
 use super::{Run, RunResult, Shard, Summary};
 use crate::error::ScenarioError;
+use crate::identity;
 use crate::store::Store;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -71,8 +72,8 @@ pub enum MergeError {
         /// Their shards.
         shards: Vec<String>,
     },
-    /// Two shards have swept different systems.
-    #[error("shards {} and {} are of different sweeps: {what} differs; give all the same programs and the same `PATH`", .shards[0], .shards[1])]
+    /// Two shards have tested different systems.
+    #[error("shards {} and {} have tested different systems: {what} differs; give all the same programs and the same `PATH`", .shards[0], .shards[1])]
     Differ {
         /// The shards.
         shards: [Shard; 2],
@@ -91,7 +92,7 @@ pub enum MergeError {
 /// `partial`, runs may be missing.
 ///
 /// # Errors
-/// If there is no such batch, or a run is missing or duplicated.
+/// If there is no such batch, a run is missing or duplicated, or the shards have run different programs.
 pub fn merge(stores: &[Store], batch: Option<&str>, partial: bool) -> Result<Merged, MergeError> {
     let ledgers = of_one_batch(stores, batch)?;
     let of = ledgers[0].header.shard.of;
@@ -105,6 +106,8 @@ pub fn merge(stores: &[Store], batch: Option<&str>, partial: bool) -> Result<Mer
         }
         by_part.insert(shard.part, journal);
     }
+    let inputs = by_part.values().map(|journal| Ok((journal.header.shard, journal.inputs()?)));
+    check_alike(&inputs.collect::<Result<Vec<_>, ScenarioError>>()?)?;
     let (mut shards, mut tally, mut wall_ns) = (Vec::new(), Tally::default(), 0_u64);
     for part in 1..=of {
         let shard = Shard { part, of };
@@ -121,6 +124,24 @@ pub fn merge(stores: &[Store], batch: Option<&str>, partial: bool) -> Result<Mer
     let programs: BTreeSet<String> = by_part.values().map(|journal| journal.header.program.clone()).collect();
     let summary = tally.summary(Duration::from_nanos(wall_ns), false, false);
     Ok(Merged { summary, shards, missing, builds_differ: programs.len() > 1 })
+}
+
+/// Refuses shards that have run different programs or files.
+pub(super) fn check_alike(all: &[(Shard, Vec<identity::Input>)]) -> Result<(), MergeError> {
+    // Most shards have used the same.
+    let mut distinct: Vec<&(Shard, Vec<identity::Input>)> = Vec::new();
+    for one @ (shard, inputs) in all {
+        if distinct.iter().any(|(_, known)| known == inputs) {
+            continue;
+        }
+        for (other, known) in &distinct {
+            if let Some(what) = identity::difference(known, inputs) {
+                return Err(MergeError::Differ { shards: [*other, *shard], what });
+            }
+        }
+        distinct.push(one);
+    }
+    Ok(())
 }
 
 /// What [`results`] knows besides the runs.

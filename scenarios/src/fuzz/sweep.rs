@@ -111,7 +111,11 @@ pub fn sweep(
             let (now, sharers) =
                 (Instant::now(), u32::try_from(batch.targets.len() - index).unwrap_or(u32::MAX));
             let end = end.map(|end| now + end.saturating_duration_since(now) / sharers);
-            let is_over = || stop.load(Ordering::Relaxed) || end.is_some_and(|end| Instant::now() >= end);
+            let is_over = || {
+                stop.load(Ordering::Relaxed)
+                    || work.is_given_up()
+                    || end.is_some_and(|end| Instant::now() >= end)
+            };
             let (index, journal) = (all.len() as u64, Mutex::default());
             let of_seed =
                 planner::plan(scenario, stack.as_ref(), variant.as_deref(), seed, &batch.overrides)?;
@@ -129,6 +133,7 @@ pub fn sweep(
                 rotation: Mutex::default(),
             };
             let swept = sweep.run(&mut runs)?;
+            lock(&work.inputs).check()?;
             if swept.state != State::NotCounted {
                 sweep.note(&Line::Swept(swept.clone()));
             }
@@ -373,7 +378,8 @@ impl Sweep<'_> {
     }
 
     fn note(&self, line: &Line<&Outcome>) {
-        if let Err(error) = lock(&self.journal).add(line) {
+        let added = lock(&self.journal).add_with(line, &lock(&self.work.inputs));
+        if let Err(error) = added {
             self.work.lose(&self.run_of_seed(), &error);
         }
     }
@@ -399,7 +405,10 @@ impl Sweep<'_> {
 
     /// Whether `plan`, which has no strike, fails. Only then it is a run of the batch.
     fn fails(&self, plan: &Plan, runs: &mut u64) -> Result<bool, ScenarioError> {
-        let Made { result, faults } = self.work.run(plan)?;
+        let Made { result, faults } = match self.work.run(plan) {
+            Err(ScenarioError::Interrupted) => return Ok(false),
+            made => made?,
+        };
         if !result.has_failed() {
             return Ok(false);
         }

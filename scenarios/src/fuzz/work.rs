@@ -8,12 +8,12 @@ use super::tally::{Claim, Tally};
 use super::{Batch, Event, Events, Job, Run, RunResult, Target};
 use crate::diff;
 use crate::error::ScenarioError;
+use crate::identity::Inputs;
 use crate::planner;
 use crate::runner::RunReport;
 use crate::sandbox::{self, Budget, Ending, Sandbox};
 use crate::store::StoredRun;
 use crate::trunk::Trunks;
-use sim::history::Observer;
 use sim::plan::Plan;
 use sim::stack::Stack;
 use std::fmt;
@@ -35,6 +35,8 @@ pub(super) struct Work<'a> {
     /// Runs without a stored result.
     pub(super) lost: AtomicU64,
     pub(super) state: Mutex<(Tally, Journal)>,
+    /// What its runs have used of the host.
+    pub(super) inputs: Mutex<Inputs>,
     pub(super) trunks: Trunks,
 }
 
@@ -74,7 +76,7 @@ impl<'a> Work<'a> {
         done: Done,
         state: (Tally, Journal),
     ) -> Self {
-        let (next, ended, lost) = Default::default();
+        let (next, ended, lost, inputs) = Default::default();
         Self {
             batch,
             stack,
@@ -83,6 +85,7 @@ impl<'a> Work<'a> {
             next,
             ended,
             lost,
+            inputs,
             state: Mutex::new(state),
             trunks: Trunks::new(batch.jobs),
         }
@@ -105,7 +108,7 @@ impl<'a> Work<'a> {
         let mut numbers = std::iter::repeat_with(|| self.next.fetch_add(1, Ordering::Relaxed));
         let (batch_index, job) = self.batch.job(numbers.find(|number| !self.done.contains(*number))?)?;
         let late = self.batch.time_limit.is_some_and(|limit| begun.elapsed() >= limit);
-        if late || stop.load(Ordering::Relaxed) {
+        if late || stop.load(Ordering::Relaxed) || self.is_given_up() {
             self.ended.store(true, Ordering::Relaxed);
             return None;
         }
@@ -126,7 +129,24 @@ impl<'a> Work<'a> {
         Task { batch_index, run: Run::of(name, &plan), plan }
     }
 
+    /// Whether no further run counts: after a signal, or after a program has changed.
+    pub(super) fn is_given_up(&self) -> bool {
+        self.events.is_interrupted() || lock(&self.inputs).check().is_err()
+    }
+
+    /// Whether the run of `entry` still has its history, as far as that can be told.
+    pub(super) fn repeats(&self, entry: &Entry) -> bool {
+        let Some((index, job)) = self.batch.job(entry.batch_index / self.batch.shard.of) else { return true };
+        match (self.run(&self.task(index, &job).plan).map(|made| made.result), &entry.result) {
+            (Ok(RunResult::Ended(now)), RunResult::Ended(then)) => now.digest == then.digest,
+            _ => true,
+        }
+    }
+
     pub(super) fn lose(&self, run: &Run, error: &ScenarioError) {
+        if matches!(error, ScenarioError::Interrupted) {
+            return self.ended.store(true, Ordering::Relaxed);
+        }
         self.lost.fetch_add(1, Ordering::Relaxed);
         self.events.event(&Event::Trouble { run, message: error.to_string() });
     }
@@ -139,15 +159,14 @@ impl<'a> Work<'a> {
         let twice = self.batch.twice;
         let sandbox =
             Sandbox { budget, trace: twice, trunks: Some(self.trunks.clone()), ..Sandbox::default() };
-        let faults = FaultsObserver::default();
-        let first = match self.in_sandbox(plan, &sandbox, Some(faults.clone()))? {
-            Ok(report) => report,
+        let (first, faults) = match self.in_sandbox(plan, &sandbox)? {
+            Ok(made) => made,
             Err(result) => return Ok(result.into()),
         };
         if twice {
             // From its start, as a replay would.
-            let second = match self.in_sandbox(plan, &Sandbox { trunks: None, ..sandbox }, None)? {
-                Ok(report) => report,
+            let (second, _) = match self.in_sandbox(plan, &Sandbox { trunks: None, ..sandbox })? {
+                Ok(made) => made,
                 Err(result) => return Ok(result.into()),
             };
             if second.digest != first.digest {
@@ -172,14 +191,27 @@ impl<'a> Work<'a> {
         &self,
         plan: &Plan,
         how: &Sandbox,
-        faults: Option<FaultsObserver>,
-    ) -> Result<Result<Box<RunReport>, RunResult>, ScenarioError> {
-        let observers = faults.into_iter().map(|faults| Box::new(faults) as Box<dyn Observer>).collect();
-        Ok(match sandbox::run_observed(plan, self.stack, how, observers)? {
-            Ending::Ended(report) => Ok(report),
+    ) -> Result<Result<(Box<RunReport>, FaultsObserver), RunResult>, ScenarioError> {
+        let (ending, faults) = self.ending(plan, how)?;
+        Ok(match ending {
+            Ending::Ended(report) => Ok((report, faults)),
             Ending::CutOff(cut) => Err(RunResult::CutOff(cut)),
             Ending::Bug(message) => Err(RunResult::Bug(message)),
         })
+    }
+
+    /// Runs `plan`, and notes its inputs. A run that was under way at a signal may have got it too, so it is dropped.
+    fn ending(&self, plan: &Plan, how: &Sandbox) -> Result<(Ending, FaultsObserver), ScenarioError> {
+        let is_over = || self.events.is_interrupted();
+        let attempt = || {
+            let faults = FaultsObserver::default();
+            Ok((sandbox::run_until(plan, self.stack, how, vec![Box::new(faults.clone())], &is_over)?, faults))
+        };
+        let made = sandbox::undisturbed(attempt, &is_over)?;
+        if let Ending::Ended(report) = &made.0 {
+            lock(&self.inputs).add(report);
+        }
+        if self.is_given_up() { Err(ScenarioError::Interrupted) } else { Ok(made) }
     }
 
     /// Counts and reports a run, and stores it if it shows something new.
@@ -206,7 +238,11 @@ impl<'a> Work<'a> {
         let mut state = lock(&self.state);
         state.0.add(entry);
         without_evidence(&mut entry.result, new.is_empty());
-        if let Err(error) = state.1.add(entry) {
+        if entry.is_disturbed() {
+            return state.0.keep_unwritten(entry);
+        }
+        let added = state.1.add(entry, &lock(&self.inputs));
+        if let Err(error) = added {
             state.0.keep_unwritten(entry);
             drop(state);
             self.lose(&entry.run, &error);
@@ -220,7 +256,12 @@ impl<'a> Work<'a> {
         let (budget, trace, trunks) = (self.batch.budget, self.batch.twice, Some(self.trunks.clone()));
         let sandbox = Sandbox { budget, store: Some(store.clone()), trace, trunks, ..Sandbox::default() };
         let trouble = |what: &dyn fmt::Display| Unkept::Trouble(format!("the run could not be kept: {what}"));
-        match sandbox::run(plan, self.stack, &sandbox).map_err(|error| trouble(&error))? {
+        let ending = match self.ending(plan, &sandbox) {
+            // The failure stands, and its command still gives its run.
+            Err(ScenarioError::Interrupted) => return Ok(None),
+            made => made.map_err(|error| trouble(&error))?.0,
+        };
+        match ending {
             Ending::Ended(report) if report.digest == digest => Ok(report.stored.clone()),
             Ending::Ended(report) => Err(Unkept::Otherwise(report.digest)),
             Ending::CutOff(cut) => Err(trouble(&cut)),

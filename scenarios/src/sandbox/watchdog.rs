@@ -3,7 +3,7 @@
 
 use super::{Budget, Cut};
 use sim::world::CpuAccount;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 /// Polling interval.
@@ -17,7 +17,7 @@ pub(super) struct Watchdog {
     pub(super) account: CpuAccount,
     budget: Budget,
     begun: Instant,
-    memory_bytes: u64,
+    memory: Memory,
     looks: u32,
     cpu: Duration,
     /// Counted in looks, since the clock goes on while hogwash is suspended.
@@ -32,7 +32,7 @@ impl Watchdog {
             account: CpuAccount::new(budget.cpu),
             budget,
             begun: Instant::now(),
-            memory_bytes: resident_bytes(),
+            memory: Memory::new(),
             looks: 0,
             cpu: Duration::ZERO,
             blocked: Duration::ZERO,
@@ -44,6 +44,11 @@ impl Watchdog {
     pub(super) fn look(&mut self, stop: &AtomicBool, is_over: bool) {
         if self.looks.is_multiple_of(LOOKS_PER_READING) {
             self.read();
+        }
+        // Near its limit, a run may pass it and end between two readings.
+        if self.looks.is_multiple_of(LOOKS_PER_READING) || self.memory.bytes() > self.budget.memory_bytes / 2
+        {
+            self.memory.read(&self.account);
         }
         self.looks = self.looks.wrapping_add(1);
         if self.cut.is_none()
@@ -58,13 +63,13 @@ impl Watchdog {
 
     /// Why the run was told to stop.
     pub(super) fn cut(&self) -> Option<Cut> {
-        self.cut.map(|(cut, _)| cut)
+        if self.account.is_disturbed() { Some(Cut::Disturbed) } else { self.cut.map(|(cut, _)| cut) }
     }
 
     /// Why the run is given up, if it doesn't stop.
     pub(super) fn stuck(&self) -> Option<Cut> {
         let (cut, _) = self.cut.filter(|(_, used)| self.cpu + self.blocked > *used + GRACE)?;
-        Some(if matches!(cut, Cut::Blocked { .. }) { cut } else { Cut::Stuck })
+        Some(if matches!(cut, Cut::Blocked { .. } | Cut::Disturbed) { cut } else { Cut::Stuck })
     }
 
     fn read(&mut self) {
@@ -81,7 +86,8 @@ impl Watchdog {
         let Budget { cpu, wall, memory_bytes, .. } = self.budget;
         let limit_ns = u64::try_from(cpu.as_nanos()).unwrap_or(u64::MAX);
         match () {
-            () if resident_bytes().saturating_sub(self.memory_bytes) > memory_bytes => Some(Cut::Memory),
+            () if self.account.is_disturbed() => Some(Cut::Disturbed),
+            () if self.memory.bytes() >= memory_bytes => Some(Cut::Memory),
             () if self.cpu >= cpu => Some(Cut::Cpu { limit_ns }),
             () if self.blocked >= cpu => Some(Cut::Blocked { limit_ns }),
             () => (self.begun.elapsed() > wall).then_some(Cut::Wall),
@@ -89,10 +95,41 @@ impl Watchdog {
     }
 }
 
-/// The process's resident memory, with what its branches have added; 0 if the system doesn't report it.
-fn resident_bytes() -> u64 {
-    const PAGE_BYTES: u64 = 4096;
-    let statistics = std::fs::read_to_string("/proc/self/statm").unwrap_or_default();
-    let pages = statistics.split(' ').nth(1).and_then(|pages| pages.parse::<u64>().ok());
-    pages.unwrap_or(0) * PAGE_BYTES + linux::branch::grown_bytes()
+/// The page faults of all runs so far.
+static PAGE_FAULTS: AtomicU64 = AtomicU64::new(0);
+
+/// The memory of one run among many.
+struct Memory {
+    /// Of its programs and its branch.
+    process_bytes: u64,
+    /// Its part of the growth of hogwash itself, which has its simulated disks.
+    own_bytes: u64,
+    /// The memory of hogwash at the run's start, and at the last reading.
+    first_bytes: u64,
+    last_bytes: u64,
+    /// [`PAGE_FAULTS`] at the last reading.
+    last_faults: u64,
+}
+
+impl Memory {
+    fn new() -> Self {
+        let ((bytes, _), last_faults) = (CpuAccount::own_memory(), PAGE_FAULTS.load(Ordering::Relaxed));
+        Self { process_bytes: 0, own_bytes: 0, first_bytes: bytes, last_bytes: bytes, last_faults }
+    }
+
+    fn bytes(&self) -> u64 {
+        self.process_bytes + self.own_bytes
+    }
+
+    /// The threads of all runs share one heap. A thread that takes a new page has a page fault, so those tell whose growth it is.
+    fn read(&mut self, account: &CpuAccount) {
+        let ((bytes, counted_faults), own) = (CpuAccount::own_memory(), account.new_page_faults());
+        let faults = PAGE_FAULTS.fetch_add(own, Ordering::Relaxed) + own;
+        let all = faults - std::mem::replace(&mut self.last_faults, faults);
+        let grown = bytes.saturating_sub(std::mem::replace(&mut self.last_bytes, bytes));
+        // Some hosts count no page faults.
+        let part = if counted_faults == 0 { grown } else { grown / 1024 * own / all.max(1) * 1024 };
+        self.own_bytes = (self.own_bytes + part).min(bytes.saturating_sub(self.first_bytes));
+        self.process_bytes = account.process_bytes();
+    }
 }

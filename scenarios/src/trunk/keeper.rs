@@ -226,7 +226,8 @@ impl Keeper {
         let mut state = self.state();
         let events = state.events.take()?;
         // A program may have been cut off already.
-        if self.stop.load(Relaxed) || state.call.as_ref()?.stop.load(Relaxed) {
+        let call = state.call.as_ref()?;
+        if self.stop.load(Relaxed) || call.stop.load(Relaxed) || call.account.is_disturbed() {
             return None;
         }
         branch::freeze().map_err(|why| state.obstacle = Some(why.to_string())).ok()?;

@@ -88,7 +88,7 @@ macro_rules! by_fields {
 
 by_fields! {
     Case { table row column }
-    Coverage { statics marks situations faults files cases moments has_threads }
+    Coverage { statics marks situations faults files names cases moments has_threads }
     Event { at_ns node fact }
     LostFile { path bytes is_gone }
     Moment { at_ns node step }

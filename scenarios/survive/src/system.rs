@@ -261,14 +261,17 @@ impl System<'_> {
 
     fn watched<T>(&self, stop: &Arc<AtomicBool>, run: impl FnOnce(Limits) -> T) -> Result<(T, Option<Cut>)> {
         let limits = Limits { stop: Some(stop.clone()), polls: Some(self.budget.polls), ..Limits::default() };
-        let budget = Budget { memory_bytes: u64::MAX, ..self.budget };
         let run = || catch_unwind(AssertUnwindSafe(|| run(limits)));
         let activity = Activity::own();
         let is_over = || {
             activity.tell_if_long(&self.studied.pace);
             self.is_stopped()
         };
-        let (result, cut) = sandbox::within(budget, stop, &is_over, run);
+        let (result, cut) = sandbox::within(self.budget, stop, &is_over, run);
+        // Nothing of it may be judged, not even its beginning.
+        if cut == Some(Cut::Disturbed) && !self.is_stopped() {
+            return Err(Cut::Disturbed.into());
+        }
         let result = result.map_err(|_| anyhow!("a bug in hogwash ended a run: see the message above"))?;
         Ok((result, cut.filter(|_| !self.is_stopped())))
     }

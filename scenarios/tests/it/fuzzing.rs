@@ -55,6 +55,7 @@ impl Heard {
 impl Events for Heard {
     fn event(&self, event: &Event<'_>) {
         let word = match event {
+            Event::Stale { .. } => return,
             Event::Begun { runs, done, .. } => format!("begun {runs} {done}"),
             Event::Ended { run, .. } => {
                 format!("ended {}/{}", run.variant.as_deref().unwrap_or("base"), run.seed)

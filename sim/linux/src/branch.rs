@@ -9,7 +9,7 @@ use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-pub use machine::{grown_bytes, idle, is_damaged, tell};
+pub use machine::{idle, is_damaged, tell};
 
 /// Why a world can't be branched.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -248,11 +248,6 @@ pub(crate) mod branch {
         unreachable!("there are no branches here")
     }
 
-    /// None.
-    pub fn grown_bytes() -> u64 {
-        0
-    }
-
     /// Calls `wait`.
     pub fn idle<T>(wait: impl FnOnce() -> T) -> T {
         wait()

@@ -80,6 +80,9 @@ pub struct Program {
     pub root: Option<PathBuf>,
     /// The folder that it starts in, which is made if missing; by default `/`.
     pub folder: Option<String>,
+    /// A folder of the machine around the current one, relative to that. It sees this under a name that is the same everywhere, and
+    /// starts in the current folder.
+    pub checkout: Option<PathBuf>,
     /// The number of the signal that asks it to stop; by default SIGTERM.
     pub stop_signal: Option<i32>,
     /// Whether it ignores that signal unless it handles it, as the first process of a container does.

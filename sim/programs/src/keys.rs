@@ -4,6 +4,8 @@ use sim::description::{DUTY, Duty, FAILOVER, Failover, GIVES_UP_AFTER, KIND, Kin
 use sim::fs::FileSystem;
 use sim::stack::{ALLOW_PANICS, CLUSTER, FILE_SYSTEM, FILES, IMAGE, RESTART, RUN, Setting, SettingKind};
 
+/// The key with the top of a program's project.
+pub(crate) const CHECKOUT: &str = "checkout";
 pub(crate) const DIGEST: &str = "digest";
 pub(crate) const HOSTNAME: &str = "hostname";
 pub(crate) const ENTRYPOINT: &str = "entrypoint";
@@ -26,6 +28,10 @@ pub(crate) const PROGRAM: &[Setting] = &[
     text(ENTRYPOINT, "replaces the `ENTRYPOINT` and `CMD` of an image that runs; `run` has its arguments"),
     text("env", "its environment: `NAME=value`, as a shell has it"),
     text("folder", "the folder that it starts in, which is made if missing; `/` by default"),
+    text(
+        CHECKOUT,
+        "the top of its project, such as `.` or `../..`: it starts in the current folder, and sees the project as `/.checkout-1` on every host",
+    ),
     text(
         "volumes",
         "files and folders that it finds elsewhere: `SOURCE:TARGET`, separated by spaces, relative to the scenario's file",

@@ -70,6 +70,7 @@ pub(crate) fn learned(plan: Plan, folders: &[PathBuf], stop: Option<&Arc<AtomicB
     )
     .map_err(|error| format!("all its servers must be programs: {error}"))?;
     let lesson = heard.lock().unwrap_or_else(PoisonError::into_inner).take();
+    let lesson = lesson.filter(|_| !world::CpuAccount::is_current_disturbed());
     let lesson = Ok(lesson.ok_or("the run without faults didn't end")?);
     kept.truncate(KEPT_MAX - 1);
     kept.insert(0, (plan, lesson.clone()));

@@ -1,8 +1,8 @@
-//! Counts the host's CPU time that a run uses: that of its threads, and of its programs' processes.
+//! Counts the host's CPU time and memory that a run uses, with its programs' processes, and notes whether the host disturbed it.
 #![expect(clippy::disallowed_methods, reason = "the host's kernel counts it")]
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -10,6 +10,7 @@ use std::time::Duration;
 
 /// The unit of times in `/proc`.
 const TICK: Duration = Duration::from_millis(10);
+const PAGE_BYTES: u64 = 4096;
 
 thread_local! {
     static CURRENT: RefCell<Option<CpuAccount>> = const { RefCell::new(None) };
@@ -24,6 +25,7 @@ pub struct CpuAccount(Arc<Shared>);
 struct Shared {
     limit: Duration,
     is_closed: AtomicBool,
+    is_disturbed: AtomicBool,
     state: Mutex<State>,
 }
 
@@ -33,7 +35,10 @@ struct State {
     ended: Duration,
     /// By their folders in `/proc`: their CPU time when they joined, and whether they run a simulation.
     threads: BTreeMap<PathBuf, (Duration, bool)>,
-    processes: BTreeSet<i32>,
+    /// With the memory that each had when it joined, which a fork shares with its parent.
+    processes: BTreeMap<i32, u64>,
+    /// The page faults of each thread at the last [reading](CpuAccount::new_page_faults), or when it joined.
+    page_faults: BTreeMap<PathBuf, u64>,
 }
 
 /// Ends the charging of a thread, also after a panic.
@@ -50,6 +55,7 @@ impl Drop for Charged {
         if let Some((thread, (before, _))) =
             self.thread.as_ref().and_then(|own| state.threads.remove_entry(own))
         {
+            state.page_faults.remove(&thread);
             state.ended += cpu_time(&thread).saturating_sub(before);
         }
     }
@@ -58,7 +64,8 @@ impl Drop for Charged {
 impl CpuAccount {
     /// For a run that may use `limit`. Its watchdog enforces that.
     pub fn new(limit: Duration) -> Self {
-        Self(Arc::new(Shared { limit, is_closed: AtomicBool::new(false), state: Mutex::default() }))
+        let (is_closed, is_disturbed, state) = Default::default();
+        Self(Arc::new(Shared { limit, is_closed, is_disturbed, state }))
     }
 
     /// The account that this thread is charged to.
@@ -78,19 +85,20 @@ impl CpuAccount {
     pub(super) fn charge_thread<T>(&self, simulates: bool, work: impl FnOnce() -> T) -> T {
         let thread = std::fs::read_link("/proc/thread-self").ok().map(|own| Path::new("/proc").join(own));
         self.state().threads.extend(thread.iter().map(|own| (own.clone(), (cpu_time(own), simulates))));
+        self.state().page_faults.extend(thread.iter().map(|own| (own.clone(), page_faults(own))));
         let _charged = Charged { account: self.clone(), outer: CURRENT.replace(Some(self.clone())), thread };
         work()
     }
 
     /// Charges the host's process with this ID.
     pub fn add_process(&self, id: i32) {
-        self.state().processes.insert(id);
+        self.state().processes.insert(id, private_bytes(&folder(id)));
     }
 
     /// That process ends, and has `used` so much.
     pub fn end_process(&self, id: i32, used: Duration) {
         let mut state = self.state();
-        if state.processes.remove(&id) {
+        if state.processes.remove(&id).is_some() {
             state.ended += used;
         }
     }
@@ -106,8 +114,44 @@ impl CpuAccount {
             let state = self.state();
             let threads =
                 state.threads.iter().map(|(own, (before, _))| cpu_time(own).saturating_sub(*before));
-            state.ended + threads.chain(state.processes.iter().map(|id| cpu_time(&folder(*id)))).sum()
+            state.ended + threads.chain(state.processes.keys().map(|id| cpu_time(&folder(*id)))).sum()
         })
+    }
+
+    /// The memory that its processes have taken since they joined.
+    pub fn process_bytes(&self) -> u64 {
+        let processes = self.state().processes.clone();
+        processes.into_iter().map(|(id, before)| private_bytes(&folder(id)).saturating_sub(before)).sum()
+    }
+
+    /// The page faults of its threads since the last call.
+    pub fn new_page_faults(&self) -> u64 {
+        let read = |(thread, before): (&PathBuf, &mut u64)| {
+            let now = page_faults(thread);
+            now.saturating_sub(std::mem::replace(before, now))
+        };
+        self.state().page_faults.iter_mut().map(read).sum()
+    }
+
+    /// The memory of hogwash's own process, and its page faults so far; zeros if the host doesn't report them.
+    pub fn own_memory() -> (u64, u64) {
+        let own = Path::new("/proc/self");
+        (private_bytes(own), page_faults(own))
+    }
+
+    /// The host has interfered with the run, as by a signal to one of its programs. So the run is no result.
+    pub fn disturb(&self) {
+        self.0.is_disturbed.store(true, Ordering::SeqCst);
+    }
+
+    /// Whether it was [disturbed](Self::disturb).
+    pub fn is_disturbed(&self) -> bool {
+        self.0.is_disturbed.load(Ordering::SeqCst)
+    }
+
+    /// Whether the run that this thread is charged to was disturbed.
+    pub fn is_current_disturbed() -> bool {
+        Self::current().is_some_and(|account| account.is_disturbed())
     }
 
     /// Whether it has a simulation, and nothing of it runs or waits for a core. A run that waits for another one has none.
@@ -115,7 +159,7 @@ impl CpuAccount {
         let state = self.state();
         state.threads.values().any(|(_, simulates)| *simulates)
             && !state.threads.keys().any(|thread| is_runnable(thread))
-            && !state.processes.iter().any(|id| Self::can_run(*id))
+            && !state.processes.keys().any(|id| Self::can_run(*id))
     }
 
     /// Whether a thread of the host's process with this ID runs, or would on a host without other load.
@@ -152,6 +196,17 @@ fn fields(task: &Path) -> String {
 fn cpu_time(task: &Path) -> Duration {
     // In user mode, and in the kernel.
     TICK * fields(task).split_whitespace().skip(11).take(2).flat_map(str::parse::<u32>).sum()
+}
+
+fn page_faults(task: &Path) -> u64 {
+    fields(task).split_whitespace().nth(7).and_then(|count| count.parse().ok()).unwrap_or(0)
+}
+
+/// The resident memory of a process, without mapped files.
+fn private_bytes(process: &Path) -> u64 {
+    let text = std::fs::read_to_string(process.join("statm")).unwrap_or_default();
+    let pages = |index| text.split(' ').nth(index).and_then(|pages| pages.parse::<u64>().ok()).unwrap_or(0);
+    pages(1).saturating_sub(pages(2)) * PAGE_BYTES
 }
 
 fn is_runnable(thread: &Path) -> bool {

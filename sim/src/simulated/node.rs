@@ -69,6 +69,11 @@ pub fn runs_file(path: std::path::PathBuf) {
     super::reached::ran_file(path);
 }
 
+/// Notes that the run depends on what a folder of the machine lists, or on where a link leads.
+pub fn uses_name(path: std::path::PathBuf) {
+    super::reached::used_name(path);
+}
+
 /// Limits the open files and sockets of this process, like `ulimit -n`. Beyond the limit, opening fails with
 /// `EMFILE`. Without this call there is no limit, as in most containers.
 pub fn limit_open_files(most: u32) {

@@ -64,6 +64,11 @@ pub(crate) fn ran_file(path: std::path::PathBuf) {
     });
 }
 
+/// A program used a folder's listing or a link of the machine.
+pub(crate) fn used_name(path: std::path::PathBuf) {
+    STATE.with_borrow_mut(|state| state.as_mut().map(|state| state.coverage.names.insert(path)));
+}
+
 /// A program has threads or processes that can race with each other.
 pub fn note_threads() {
     STATE.with_borrow_mut(|state| state.iter_mut().for_each(|state| state.coverage.has_threads = true));

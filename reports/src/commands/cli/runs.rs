@@ -15,7 +15,7 @@ pub struct RunArgs {
     /// The seed of all randomness
     #[arg(long, default_value_t = 0)]
     pub seed: u64,
-    /// Change a setting of the service
+    /// Change a setting of the service, or `drain`; values for one list or map, such as `env`, add up
     #[arg(long, value_name = "KEY=VALUE", value_parser = setting)]
     pub set: Vec<(String, String)>,
     /// The longest outage that users may see, such as 5s [default: 10s, if only redundant programs fail]
@@ -111,7 +111,7 @@ pub struct FuzzArgs {
     /// Start no further run after the first failure
     #[arg(long)]
     pub fail_fast: bool,
-    /// Change a setting of the service
+    /// Change a setting of the service, or `drain`; values for one list or map, such as `env`, add up
     #[arg(long, value_name = "KEY=VALUE", value_parser = setting)]
     pub set: Vec<(String, String)>,
     /// The longest outage that users may see, such as 5s [default: 10s, if only redundant programs fail]

@@ -2,6 +2,7 @@
 
 use crate::forms::batch::{self, Failure};
 use crate::forms::{analysis, github};
+use crate::interrupt;
 use crate::page::{EVENTS_MOST, Page};
 use crate::program::Program;
 use crate::run::analyses;
@@ -18,7 +19,7 @@ use std::path::Path;
 /// Maximum number of faults or settings in a failure's cause.
 const CAUSES_MOST: usize = 2;
 
-/// A failure with its command and page.
+/// A failure with its command, and the place of its page.
 pub(super) fn failure(program: &Program, one: &fuzz::Failure, started: &Started, with_page: bool) -> Failure {
     let plan = one.plan.as_deref().filter(|plan| Path::new(plan).is_file());
     let run = plan.and_then(|plan| {
@@ -54,7 +55,10 @@ pub(super) fn failure(program: &Program, one: &fuzz::Failure, started: &Started,
         outage: None,
         seeds: one.seeds.iter().copied().collect(),
         reproduce: started.command(&program.call(), &one.first, plan),
-        page: run.filter(|_| with_page).and_then(|_| page(program, plan?)),
+        page: run
+            .and_then(|run| run.run)
+            .filter(|_| with_page)
+            .map(|(run, _)| run.page_path().display().to_string()),
     }
 }
 
@@ -84,12 +88,20 @@ fn leads(program: &Program, stored: &str, root: &str) -> Option<Vec<String>> {
     Some(all.iter().filter(|one| one.topic == Topic::Cause).filter_map(analysis::lead).collect())
 }
 
-/// Writes the page of the run of a plan, beside it.
-fn page(program: &Program, plan: &str) -> Option<String> {
+/// Writes the pages of `failures`. If there `is_time`, and no signal has come, each run is repeated for the calls of its requests.
+pub(super) fn write_pages(program: &Program, failures: &[Failure], is_time: bool) {
     let stack = program.stack.as_ref();
-    let run = PastRun::find(plan, &program.store(), stack).ok()?;
-    let path = run.folder.join("report.html");
-    let page = Page::of(&run, stack, &program.call()).with_passage(program.stack.clone());
-    std::fs::write(&path, page.html()).ok()?;
-    Some(path.display().to_string())
+    let write = |path: &str| -> anyhow::Result<()> {
+        let folder = Path::new(path).with_file_name("");
+        let run = PastRun::find(&folder.to_string_lossy(), &program.store(), stack)?;
+        let page = Page::of(&run, stack, &program.call());
+        let page =
+            if is_time && !interrupt::has_come() { page.with_passage(program.stack.clone()) } else { page };
+        Ok(std::fs::write(path, page.html())?)
+    };
+    for path in failures.iter().filter_map(|failure| failure.page.as_deref()) {
+        if let Err(error) = write(path) {
+            eprintln!("warning: `{path}` cannot be written: {error:#}");
+        }
+    }
 }

@@ -93,9 +93,17 @@ impl<'a> Lines<'a> {
 }
 
 impl Events for Lines<'_> {
+    fn is_interrupted(&self) -> bool {
+        crate::interrupt::has_come()
+    }
+
     fn event(&self, event: &Event<'_>) {
         match event {
             Event::Begun { runs, done, distinct } => self.progress.begin(*runs, *done, Some(*distinct)),
+            Event::Stale { what } if !self.program.common.quiet => {
+                eprintln!("the batch begins anew, since {} has changed", harmless(what));
+            }
+            Event::Stale { .. } => {}
             Event::Ended { run, result } => {
                 if let RunResult::Ended(summary) = result {
                     self.progress.faults(faults(summary));

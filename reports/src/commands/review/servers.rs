@@ -7,6 +7,7 @@ use crate::commands::survive::{SurviveArgs, again, say};
 use crate::entry::Entry;
 use crate::exit::Exit;
 use crate::program::Program;
+use crate::run::words::brief;
 use crate::{compose, interrupt};
 use anyhow::{Result, bail, ensure};
 use invariants::outage::{Requests, Window};
@@ -15,6 +16,8 @@ use review::failing::UNSERVED_MAX;
 use review::file::{Inputs, Safeguards};
 use review::servers::Servers;
 use review::study::Study;
+use scenarios::expectation::Judgement;
+use scenarios::runner::LawReport;
 use scenarios::sandbox::{self, Ending, Sandbox};
 use scenarios::scenario::Scenario;
 use scenarios::{library, plan_file, planner};
@@ -77,7 +80,7 @@ pub(super) fn review(
     ]
     .concat();
     reviewed.notes.iter().for_each(|note| say(program, &harmless(note)));
-    let stop = interrupt::flag("current runs will be finished; the same command continues from there")?;
+    let stop = interrupt::flag("the same command continues from here")?;
     say(program, "starting the cluster without any event …");
     let history = match serves(program, &plan, servers.review.run.at_ns)? {
         Ok(history) => history,
@@ -169,7 +172,7 @@ impl Observer for Served {
     }
 }
 
-/// Runs `plan`, and returns the digest of its history; or else why the cluster doesn't serve just before `at_ns`.
+/// Runs `plan`, and returns the digest of its history; or else why the cluster doesn't serve just before `at_ns`, or which law it violates.
 fn serves(program: &Program, plan: &Plan, at_ns: u64) -> Result<Result<String, String>> {
     let requests = Arc::new(Mutex::new(Requests::new(plan)));
     let sandbox = Sandbox { budget: program.budget(), ..Sandbox::default() };
@@ -187,7 +190,13 @@ fn serves(program: &Program, plan: &Plan, at_ns: u64) -> Result<Result<String, S
     let seen = requests.lock().unwrap_or_else(PoisonError::into_inner).availability(window, |_| true);
     #[expect(clippy::cast_precision_loss, reason = "a few requests")]
     let is_up = seen.sent > 0 && seen.failed as f64 <= UNSERVED_MAX * seen.sent as f64;
-    Ok(match report.nothing_served {
+    let is_violated = |law: &&LawReport| law.judgement == Judgement::Unexpected;
+    let violated =
+        report.laws.iter().filter(is_violated).find_map(|law| Some((law, law.finding.violations.first()?)));
+    let violated = violated.filter(|_| is_up).map(|(law, first)| {
+        format!("without any event, the system violates `{}`: {}", law.law.name, brief(&first.message))
+    });
+    Ok(match report.nothing_served.or(violated) {
         Some(why) => Err(why),
         None if is_up => Ok(report.digest),
         None => Err(format!(

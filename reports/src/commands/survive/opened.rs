@@ -6,7 +6,7 @@ use crate::interrupt;
 use crate::program::Program;
 use crate::survive::{builds, origins};
 use anyhow::Result;
-use scenarios::sandbox::Cut;
+use scenarios::sandbox::{Budget, Cut};
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::sync::OnceLock;
@@ -40,7 +40,7 @@ pub(super) fn open<'a>(
         deadline: arguments
             .time_limit
             .and_then(|limit_ns| Instant::now().checked_add(Duration::from_nanos(limit_ns))),
-        budget: program.budget(),
+        budget: program.limited(Budget { memory_bytes: u64::MAX, ..Budget::default() }),
         unstored: OnceLock::new(),
         studied: Studied::new(
             files::written(arguments).map(Path::to_owned).collect(),

@@ -130,18 +130,17 @@ impl Counter<'_> {
         if (self.is_over)() {
             return Ok(None);
         }
-        let (seen, stop) = (Arc::new(Mutex::new(Seen::default())), Arc::new(AtomicBool::new(false)));
-        let observer = Requests { seen: seen.clone(), until, stop: stop.clone() };
         let sandbox =
             Sandbox { budget: self.budget, trunks: Some(self.trunks.clone()), ..Sandbox::default() };
-        let ending = sandbox::run_stoppable(
-            plan,
-            self.stack,
-            &sandbox,
-            vec![Box::new(observer)],
-            self.is_over,
-            &stop,
-        )?;
+        let attempt = || {
+            let (seen, stop) = (Arc::new(Mutex::new(Seen::default())), Arc::new(AtomicBool::new(false)));
+            let observer = Box::new(Requests { seen: seen.clone(), until, stop: stop.clone() });
+            Ok((
+                sandbox::run_stoppable(plan, self.stack, &sandbox, vec![observer], self.is_over, &stop)?,
+                seen,
+            ))
+        };
+        let (ending, seen) = sandbox::undisturbed(attempt, self.is_over)?;
         let Ending::Ended(report) = ending else {
             let error = if let Ending::CutOff(cut) = ending { cut.is_error().then_some(cut) } else { None };
             return Ok((!(self.is_over)()).then(|| Census {

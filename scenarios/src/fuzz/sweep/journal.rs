@@ -7,6 +7,7 @@ use super::{FOLDER, Outcome, Swept};
 use crate::error::ScenarioError;
 use crate::fuzz::journal::lines;
 use crate::fuzz::{Run, Shard, Struck};
+use crate::identity::{self, Input, Inputs};
 use crate::store::{Store, cannot};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -50,6 +51,8 @@ pub(super) enum Line<O = Outcome> {
     Header(Header),
     /// The digest of a job's plan, and its outcome.
     Job(String, O),
+    /// What the jobs that follow have used of the host.
+    Inputs(Vec<Input>),
     /// The state after a round.
     Swept(Swept),
 }
@@ -60,6 +63,7 @@ pub(super) struct Content {
     pub(super) header: Option<Header>,
     pub(super) jobs: Vec<(String, Outcome)>,
     pub(super) swept: Option<Swept>,
+    pub(super) inputs: Vec<Input>,
     /// The length of its whole lines.
     bytes: u64,
 }
@@ -81,6 +85,7 @@ impl Content {
                 }
                 content.jobs.push((key, outcome));
             }
+            Ok(Line::Inputs(inputs)) => content.inputs.extend(inputs),
             Ok(Line::Swept(mut swept)) => {
                 swept.finds.iter_mut().for_each(|find| relocate(&mut find.strike));
                 content.swept = Some(swept);
@@ -98,6 +103,8 @@ impl Content {
 pub(super) struct Journal {
     file: Option<(PathBuf, File)>,
     known: BTreeMap<String, Vec<Outcome>>,
+    /// Number of inputs that this command has written.
+    written: usize,
 }
 
 impl Journal {
@@ -114,12 +121,13 @@ impl Journal {
             return Err(ScenarioError::File { what: "use", path: path.display().to_string(), reason });
         }
         let content = Content::read(&path, store)?;
-        let is_same = content.header.as_ref() == Some(&header);
+        let stale = identity::changed(&content.inputs);
+        let is_same = stale.is_none() && content.header.as_ref() == Some(&header);
         file.set_len(if is_same { content.bytes } else { 0 })
             .map_err(|error| cannot("write", &path, &error))?;
         // The results of a finished sweep must not be merged for those of this one.
         let _ = std::fs::remove_file(path.with_extension(DONE));
-        let mut journal = Self { file: Some((path, file)), known: BTreeMap::new() };
+        let mut journal = Self { file: Some((path, file)), ..Self::default() };
         if is_same {
             content
                 .jobs
@@ -127,9 +135,9 @@ impl Journal {
                 .for_each(|(key, outcome)| journal.known.entry(key).or_default().push(outcome));
             return Ok((journal, None));
         }
-        let changed = content
-            .header
-            .map(|old| old.difference(&header).unwrap_or_else(|| "the build of hogwash".to_owned()));
+        let changed = content.header.map(|old| {
+            old.difference(&header).or(stale).unwrap_or_else(|| "the build of hogwash".to_owned())
+        });
         journal.add(&Line::Header(header))?;
         Ok((journal, changed))
     }
@@ -143,8 +151,19 @@ impl Journal {
         self.known.get_mut(key)?.pop()
     }
 
+    /// Adds `line`, after the `inputs` that it lacks. A run that the host has disturbed is left out.
+    pub(super) fn add_with(&mut self, line: &Line<&Outcome>, inputs: &Inputs) -> Result<(), ScenarioError> {
+        if matches!(line, Line::Job(_, Outcome::Struck(entry, _)) if entry.is_disturbed()) {
+            return Ok(());
+        }
+        if let Some(new) = inputs.line(&mut self.written) {
+            self.add(&Line::Inputs(new.inputs))?;
+        }
+        self.add(line)
+    }
+
     /// After an error it writes no more, since the last line may be incomplete.
-    pub(super) fn add(&mut self, line: &Line<&Outcome>) -> Result<(), ScenarioError> {
+    fn add(&mut self, line: &Line<&Outcome>) -> Result<(), ScenarioError> {
         let Some((path, file)) = &mut self.file else { return Ok(()) };
         let line = serde_json::to_string(line).expect("a journal is JSON") + "\n";
         let written = file.write_all(line.as_bytes()).map_err(|error| cannot("write", path, &error));

@@ -95,6 +95,8 @@ fn parts(stores: &[Store], name: &str) -> Result<Parts, MergeError> {
         }
         parts.insert((header.index, header.shard.part), (path, header, content));
     }
+    let inputs = parts.values().map(|(_, header, content)| (header.shard, content.inputs.clone()));
+    crate::fuzz::merge::check_alike(&Vec::from_iter(inputs))?;
     Ok(parts)
 }
 

@@ -44,5 +44,7 @@ impl Work<'_> {
 
 /// `None` if the run reached a limit, for runs that an answer can do without.
 pub(super) fn unless_cut<T>(result: anyhow::Result<T>) -> anyhow::Result<Option<T>> {
-    result.map(Some).or_else(|error| error.downcast::<Cut>().map(|_| None))
+    let is_limit =
+        |error: &anyhow::Error| error.downcast_ref::<Cut>().is_some_and(|cut| *cut != Cut::Disturbed);
+    result.map(Some).or_else(|error| if is_limit(&error) { Ok(None) } else { Err(error) })
 }

@@ -5,6 +5,9 @@
 
 use core::sync::atomic::AtomicU32;
 
+/// The signals with which hosts end their jobs, one bit each: HUP, INT, QUIT, KILL, USR1, USR2, ALRM, TERM, XCPU and PWR.
+pub const ENDING_SIGNALS: u64 = 0b111 | 1 << 8 | 1 << 9 | 1 << 11 | 1 << 13 | 1 << 14 | 1 << 23 | 1 << 29;
+
 /// The page's address in each process: far from what loaders, heaps and language runtimes use.
 pub const PAGE_AT: usize = 0x2000_0000_0000;
 /// The page's descriptor in each process, which the program can't close.

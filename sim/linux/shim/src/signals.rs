@@ -3,7 +3,7 @@
 
 use crate::gate::{gate_failed, gate_restore, gate_resume};
 use crate::linux::*;
-use crate::page::{LINE_TRAP, Raised, Slot, notice, site};
+use crate::page::{ENDING_SIGNALS, LINE_TRAP, Raised, Slot, notice, site};
 use crate::turn::{ask, slot};
 use crate::{call, frames, own, random, raw, sites, start, time};
 
@@ -30,6 +30,9 @@ pub struct Actions {
     all: [Action; 64],
     /// Signals whose handler runs only once, one bit each.
     once: u64,
+    /// Those of [`ENDING_SIGNALS`] that the world has sent. Until then the kernel doesn't get their handlers, so that one from the
+    /// host ends the process, which the world notices.
+    released: u64,
     /// Whether the next SIGSYS is one that a program has sent.
     is_sent: bool,
 }
@@ -37,7 +40,7 @@ pub struct Actions {
 const NO_ACTION: Action = Action { handler: 0, flags: 0, restorer: 0, mask: 0 };
 
 impl Actions {
-    pub const DEFAULT: Self = Self { all: [NO_ACTION; 64], once: 0, is_sent: false };
+    pub const DEFAULT: Self = Self { all: [NO_ACTION; 64], once: 0, released: 0, is_sent: false };
 }
 
 /// Installs the signal handlers. `small_stacks`: on the library's own stacks.
@@ -66,9 +69,12 @@ pub unsafe fn action(a: [u64; 6]) -> isize {
         let (signal, old) = (a[0] & 0xFFFF_FFFF, a[2] as *mut Action);
         let new = (a[1] as *const Action).as_ref().copied();
         let Some(kept) = own.actions.all.get_mut((signal as usize).wrapping_sub(1)) else { return EINVAL };
-        let mut before = *kept;
+        let (mut before, bit) = (*kept, 1 << (signal - 1));
+        let is_held = ENDING_SIGNALS & !NEVER & !own.actions.released & bit != 0;
         if !matches!(signal, SIGSEGV | SIGSYS) {
-            let wanted = new.map(|new| for_kernel(new, own.has_own_stacks));
+            let wanted = new.map(|new| {
+                if is_held && new.handler > IGNORE { NO_ACTION } else { for_kernel(new, own.has_own_stacks) }
+            });
             let at = wanted.as_ref().map_or(0, |wanted| &raw const *wanted as u64);
             let result = raw(call::rt_sigaction, [signal, at, &raw mut before as u64, a[3], 0, 0]);
             if result < 0 {
@@ -76,11 +82,12 @@ pub unsafe fn action(a: [u64; 6]) -> isize {
             }
         }
         if !old.is_null() {
-            *old = if before.handler == on_signal as *const () as usize { *kept } else { before };
+            let is_kept =
+                before.handler == on_signal as *const () as usize || is_held && kept.handler > IGNORE;
+            *old = if is_kept { *kept } else { before };
         }
         let Some(new) = new else { return 0 };
         *kept = new;
-        let bit = 1 << (signal - 1);
         let note = |word: &mut u64, is: bool| *word = if is { *word | bit } else { *word & !bit };
         note(&mut own.handled, new.handler > IGNORE);
         note(&mut own.ignored, new.handler == IGNORE);
@@ -131,7 +138,14 @@ pub fn info(raised: &Raised) -> Info {
 pub unsafe fn deliver(raised: &Raised) {
     let (own, signal, info) = (own(), raised.signal as u64, info(raised));
     unsafe {
-        (*own).handled &= !((*own).actions.once & 1 << (signal - 1));
+        let (actions, bit) = (&mut (*own).actions, 1 << (signal - 1));
+        if ENDING_SIGNALS & !actions.released & bit != 0 {
+            actions.released |= bit;
+            if let Some(kept) = actions.all.get(signal as usize - 1).filter(|kept| kept.handler > IGNORE) {
+                set(signal, &for_kernel(*kept, (*own).has_own_stacks));
+            }
+        }
+        (*own).handled &= !((*own).actions.once & bit);
         (*own).actions.is_sent = signal == SIGSYS;
     }
     let (process, thread) = (raw(call::getpid, [0; 6]) as u64, raw(call::gettid, [0; 6]) as u64);

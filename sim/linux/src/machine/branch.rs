@@ -20,7 +20,6 @@ pub use super::process::cores::idle;
 pub(crate) use inside::{account, end};
 pub(crate) use link::is_inside;
 pub use link::tell;
-pub use serve::grown_bytes;
 pub(super) use tree::note_map;
 
 use super::disk::{self, Disk};
@@ -213,7 +212,7 @@ fn fork() -> io::Result<(i32, UnixStream)> {
 }
 
 fn roll_back(programs: &Programs, files: &Files) -> io::Result<()> {
-    programs.check()?;
+    programs.check().inspect_err(|_| link::disturb())?;
     let restore = || {
         files.tree.restore()?;
         files.open.restore()?;

@@ -215,6 +215,8 @@ impl Disk {
         inputs::note(folder, Use::Listing);
         // The order gives the files their numbers, which programs see.
         let mut entries = fs::read_dir(folder)?.collect::<io::Result<Vec<_>>>()?;
+        sim::node::uses_name(folder.to_owned());
+        entries.retain(|entry| !sim::host::is_own_folder(&entry.path()));
         entries.sort_by_key(fs::DirEntry::file_name);
         for entry in entries {
             let path = format!("{path}/{}", text_of(entry.file_name().as_bytes()));

@@ -159,6 +159,8 @@ impl Host {
         ANSWERED.into_iter().for_each(|name| host.answer_for(name));
         host.disk.roots().iter().for_each(|name| host.answer_for(name));
         host.disk.lower.checkouts.names().for_each(|name| host.answer_for(&name));
+        let top = host.disk.lower.checkouts.own().and_then(|own| own.iter().nth(1)?.to_str());
+        top.inspect(|name| host.answer_for(name));
         if crate::inputs::are_noted() {
             host.answer_for_all();
         }

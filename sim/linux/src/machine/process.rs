@@ -7,6 +7,7 @@ mod command;
 pub(crate) mod cores;
 mod counter;
 pub(crate) mod credentials;
+pub(crate) mod disturbance;
 pub(crate) mod elf;
 pub(crate) mod exec;
 pub(crate) mod footprint;
@@ -86,6 +87,8 @@ pub(crate) struct Process {
     /// Pending signals: for any thread one bit each, and all with their causes.
     pub(crate) pending: Cell<u64>,
     pub(crate) queue: RefCell<Vec<Pending>>,
+    /// The signals that the simulation has given it, one bit each. Any other comes from the host.
+    pub(crate) given: Cell<u64>,
     /// The signal that stopped it; 0 if it runs.
     pub(crate) stopped: Cell<i32>,
     /// The last stop or continuation that its parent hasn't waited for: `CLD_STOPPED` or `CLD_CONTINUED`, and the signal.
@@ -150,6 +153,7 @@ impl Process {
             threads: RefCell::default(),
             pending: Cell::new(0),
             queue: RefCell::default(),
+            given: Cell::new(0),
             stopped: Cell::new(0),
             change: Cell::new(None),
             dispositions: Cell::default(),
@@ -199,6 +203,7 @@ impl Process {
             threads: RefCell::default(),
             pending: Cell::new(0),
             queue: RefCell::default(),
+            given: Cell::new(0),
             stopped: Cell::new(0),
             change: Cell::new(None),
             dispositions: self.dispositions.clone(),
@@ -246,6 +251,7 @@ impl Process {
 
     /// Ends it on the machine.
     pub(crate) fn kill(&self) {
+        self.note_given(libc::SIGKILL);
         if self.pid.get() > 0 && !self.is_borrowed() {
             // SAFETY: nobody has waited for it, so the number is still its.
             unsafe { libc::kill(self.pid.get(), libc::SIGKILL) };
@@ -263,11 +269,11 @@ impl Process {
             return Some(End::Signalled(libc::SIGKILL));
         }
         let status = (pid > 0).then(|| link::reap(pid, turn::computed(pid)))??;
-        Some(if libc::WIFSIGNALED(status) {
-            End::Signalled(libc::WTERMSIG(status))
-        } else {
-            End::Exited(libc::WEXITSTATUS(status))
-        })
+        if !libc::WIFSIGNALED(status) {
+            return Some(End::Exited(libc::WEXITSTATUS(status)));
+        }
+        self.check_origin(libc::WTERMSIG(status));
+        Some(End::Signalled(libc::WTERMSIG(status)))
     }
 
     /// It has ended on the machine: closes its files, and notifies its parent.

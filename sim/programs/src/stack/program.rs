@@ -3,7 +3,7 @@
 use super::member::Member;
 use super::{container, stand_in};
 use crate::command::{self, Target};
-use crate::keys::{DIGEST, ENTRYPOINT, HOSTNAME};
+use crate::keys::{CHECKOUT, DIGEST, ENTRYPOINT, HOSTNAME};
 use crate::known_products::{Config, Instance, Product};
 use crate::starts::Extent;
 use crate::{Program, Refusal, health, probe, rollout};
@@ -92,8 +92,12 @@ impl Keys<'_> {
         // A server that refuses root gets its user without an image too.
         let server = || server_without_root(&command::words(run)?).filter(|_| program.user.is_none());
         let product = image.or_else(server);
+        let checkout = Some(self.get(CHECKOUT)).filter(|path| !path.is_empty()).map(PathBuf::from);
+        let stays = checkout.is_some() && self.get("folder").is_empty() && !self.get("volumes").is_empty();
+        let folder = if stays { "." } else { self.get("folder") };
         Ok(Program {
-            command: prepared(program.command, self.get("folder"), self.get("volumes")),
+            command: prepared(program.command, folder, self.get("volumes")),
+            checkout,
             user: program.user.filter(|user| *user != 0).or_else(|| product.and_then(Product::user)),
             stop_signal: image.and_then(|image| image.stop_signal),
             ..program
@@ -225,6 +229,9 @@ impl Keys<'_> {
             () if is_set(PRODUCT) && Product::find(self.get(PRODUCT)).is_none() => {
                 "its `product` isn't one that hogwash knows"
             }
+            () if is_set(CHECKOUT) && (self.has_image() || !holds_current_folder(self.get(CHECKOUT))) => {
+                "`checkout` is for a program of the host, and must be the current folder or one above it, but not `/`"
+            }
             () if self.has_image() => return Ok(()),
             () if is_set(ENTRYPOINT) || is_set(PRODUCT) => {
                 "`entrypoint` and `product` need an image that runs: a file, or one with `digest`"
@@ -269,6 +276,12 @@ impl Keys<'_> {
         };
         Err(CannotRun { program: name.to_owned(), reason })
     }
+}
+
+/// Whether `folder` is the current folder or one above it, and not the root.
+fn holds_current_folder(folder: &str) -> bool {
+    let [folder, here] = [folder, "."].map(|path| Path::new(path).canonicalize().unwrap_or_default());
+    folder.parent().is_some() && here.starts_with(folder)
 }
 
 /// `words` after the script `setup`.

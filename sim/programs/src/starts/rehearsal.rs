@@ -111,7 +111,7 @@ impl Rehearsal {
         !self.plan.secrets.is_empty()
     }
 
-    /// Runs it. `None` if `interrupt` was set meanwhile.
+    /// Runs it. `None` if `interrupt` was set meanwhile, or the host has disturbed it.
     pub(super) fn run(self, interrupt: Option<&Arc<AtomicBool>>) -> Option<Rehearsed> {
         let Self { plan, jobs } = self;
         let names = Vec::from_iter(plan.nodes.iter().map(|node| node.name.clone()));
@@ -135,7 +135,7 @@ impl Rehearsal {
         let stack = Arc::new(Jobs(state.clone()));
         let outcome = world::run_heard(&plan, stack, None, Vec::new(), limits, Some(Box::new(listener)))
             .expect("its settings are those of programs");
-        if state.is_interrupted() {
+        if state.is_interrupted() || world::CpuAccount::is_current_disturbed() {
             return None;
         }
         let ran = Vec::from_iter(outcome.coverage.files);

@@ -33,6 +33,8 @@ pub(crate) enum Request<'a> {
     Folder,
     /// The branch has inherited a lock that nobody will release.
     Stuck,
+    /// See [`disturb`].
+    Disturbed,
     /// See [`tell`].
     Tell(Cow<'a, [u8]>),
     /// The branch ends with this result, or without one for this reason.
@@ -52,6 +54,7 @@ impl Request<'_> {
             Self::Stuck => (6, 0, 0, [0; 6], &[]),
             Self::Tell(bytes) => (7, 0, bytes.len() as u64, [0; 6], bytes),
             Self::End(bytes) => (8, 0, bytes.len() as u64, [0; 6], bytes),
+            Self::Disturbed => (10, 0, 0, [0; 6], &[]),
             Self::Lost(bytes) => (9, 0, bytes.len() as u64, [0; 6], bytes),
         };
         let words = [kind, pid as u64, number].into_iter().chain(args);
@@ -76,7 +79,8 @@ impl Request<'_> {
             6 => Self::Stuck,
             7 => Self::Tell(bytes()?),
             8 => Self::End(bytes()?),
-            _ => Self::Lost(bytes()?),
+            9 => Self::Lost(bytes()?),
+            _ => Self::Disturbed,
         })
     }
 }
@@ -110,6 +114,13 @@ pub fn tell(message: &[u8]) {
 pub(crate) fn begun(pid: i32) {
     if ask(&Request::Begun(pid)).is_none() {
         CpuAccount::current().inspect(|account| account.add_process(pid));
+    }
+}
+
+/// The host has interfered with this world, so its run is no result.
+pub(crate) fn disturb() {
+    if ask(&Request::Disturbed).is_none() {
+        CpuAccount::current().inspect(|account| account.disturb());
     }
 }
 

@@ -6,29 +6,22 @@ use super::proc_text;
 use super::programs::Programs;
 use crate::machine::disk::leftovers;
 use crate::machine::memory::bytes_at;
+use crate::machine::process::disturbance;
 use crate::machine::process::turn::computed;
 use sim::world::CpuAccount;
 use std::collections::BTreeSet;
 use std::io::Write;
 use std::ops::ControlFlow::{self, Break, Continue};
 use std::os::unix::net::UnixStream;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::time::Duration;
 
-/// Interval of the checks on a branch that asks nothing. One that does is checked after this many requests.
+/// Interval of the checks on a branch that asks nothing.
 const LOOK: Duration = Duration::from_millis(25);
-const REQUESTS_PER_LOOK: u32 = 256;
 /// How long a branch may stay silent after it is told to stop, before it is killed. Waiting for a core doesn't count.
 const GRACE: Duration = Duration::from_secs(3);
 /// How long a killed process may take to end.
 const DYING: Duration = Duration::from_secs(30);
-
-static GROWN_BYTES: AtomicU64 = AtomicU64::new(0);
-
-/// How much the memory of all running branches has grown, without their programs.
-pub fn grown_bytes() -> u64 {
-    GROWN_BYTES.load(Relaxed)
-}
 
 pub(super) enum Ending {
     Ended(Vec<u8>),
@@ -46,9 +39,6 @@ pub(super) struct Served<'a> {
     processes: BTreeSet<i32>,
     groups: BTreeSet<i32>,
     folders: Vec<u32>,
-    /// Its memory at first, and its part of [`GROWN_BYTES`].
-    first_bytes: u64,
-    grown_bytes: u64,
 }
 
 impl<'a> Served<'a> {
@@ -56,16 +46,7 @@ impl<'a> Served<'a> {
         link::begun(pid);
         super::sacrifice(pid);
         let (processes, groups, folders) = Default::default();
-        Self {
-            pid,
-            stream,
-            programs,
-            processes,
-            groups,
-            folders,
-            first_bytes: private_bytes(pid),
-            grown_bytes: 0,
-        }
+        Self { pid, stream, programs, processes, groups, folders }
     }
 
     /// Serves it. Afterwards, none of its processes runs.
@@ -78,7 +59,9 @@ impl<'a> Served<'a> {
         let ending = self.serve(stop, account, hear);
         self.signal(libc::SIGKILL);
         let status = link::reap(self.pid, computed(self.pid)).unwrap_or_default();
-        GROWN_BYTES.fetch_sub(self.grown_bytes, Relaxed);
+        if ending.is_none() && !stop.load(Relaxed) && signal_of(status).is_some_and(disturbance::is_ending) {
+            link::disturb();
+        }
         let left = Vec::from_iter(self.processes.iter().map(|pid| (*pid, computed(*pid))));
         self.groups.into_iter().for_each(link::sweep);
         for (pid, used) in left {
@@ -99,11 +82,10 @@ impl<'a> Served<'a> {
         account: Option<&CpuAccount>,
         hear: &mut dyn FnMut(&[u8]),
     ) -> Option<Ending> {
-        let (mut requests, mut blocked, mut used_before) = (0_u32, Duration::ZERO, None);
+        let (mut blocked, mut used_before) = (Duration::ZERO, None);
         loop {
             let mut answer = None;
             if link::is_readable(&self.stream, LOOK) {
-                requests = requests.wrapping_add(1);
                 match self.answer(Request::read(&self.stream).ok()?, hear) {
                     Continue(number) => answer = Some(number),
                     Break(ending) => return Some(ending),
@@ -116,11 +98,6 @@ impl<'a> Served<'a> {
                 if blocked + used.saturating_sub(*used_before.get_or_insert(used)) > GRACE {
                     return None;
                 }
-            }
-            if answer.is_none() || requests.is_multiple_of(REQUESTS_PER_LOOK) {
-                let grown_bytes = private_bytes(self.pid).saturating_sub(self.first_bytes);
-                GROWN_BYTES.fetch_add(grown_bytes.wrapping_sub(self.grown_bytes), Relaxed);
-                self.grown_bytes = grown_bytes;
             }
             // Before the answer, so that an observer stops it at the same event as an ordinary run.
             if stop.load(Relaxed) {
@@ -141,7 +118,10 @@ impl<'a> Served<'a> {
                     self.groups.insert(copy);
                     return Continue(copy.into());
                 }
-                Err(error) => return Break(Ending::Lost(format!("the host can't fork a program: {error}"))),
+                Err(error) => {
+                    link::disturb();
+                    return Break(Ending::Lost(format!("the host can't fork a program: {error}")));
+                }
             },
             Request::Perform(pid, number, args) => {
                 let result = self.programs.perform(pid, number, args);
@@ -167,6 +147,7 @@ impl<'a> Served<'a> {
                 return Continue(number.into());
             }
             Request::Stuck => return Break(Ending::Stuck),
+            Request::Disturbed => link::disturb(),
             Request::Tell(message) => hear(&message),
             Request::End(result) => return Break(Ending::Ended(result.into())),
             Request::Lost(why) => return Break(Ending::Lost(String::from_utf8_lossy(&why).into())),
@@ -201,18 +182,16 @@ impl<'a> Served<'a> {
     }
 }
 
-fn private_bytes(pid: i32) -> u64 {
-    let text = proc_text(pid, "statm").unwrap_or_default();
-    let pages = |index| text.split(' ').nth(index).and_then(|pages| pages.parse::<u64>().ok()).unwrap_or(0);
-    pages(1).saturating_sub(pages(2)) * 4096
+/// The signal in a status of `waitpid`.
+fn signal_of(status: i32) -> Option<i32> {
+    libc::WIFSIGNALED(status).then(|| libc::WTERMSIG(status))
 }
 
 /// Why a branch has ended with this status of `waitpid`.
 fn cause(status: i32) -> String {
-    match libc::WIFSIGNALED(status).then(|| libc::WTERMSIG(status)) {
-        Some(libc::SIGKILL) => "it was killed, perhaps because the host ran out of memory".to_owned(),
+    match signal_of(status) {
         Some(libc::SIGABRT) => "it has aborted, perhaps because it ran out of memory".to_owned(),
-        Some(signal) => format!("it was killed by {}", crate::signal_name(signal)),
+        Some(signal) => format!("it {}", disturbance::cause(signal)),
         None => format!("it has exited with code {}", libc::WEXITSTATUS(status)),
     }
 }

@@ -1,6 +1,7 @@
 //! Folders of the machine that a node uses in place: those around a volume's dependencies, and around a script that is started by a
 //! relative path. Programs see them as `/.checkout-N`, so that no history depends on where they are. The dependencies
 //! themselves are mounted at their place in the volume. For a portable program, so are the folders of loose programs on the `PATH`.
+//! A program's own [checkout](Program::checkout) is the first.
 
 use super::paths::{os_path, text_of};
 use super::volumes::is_mounted;
@@ -19,6 +20,8 @@ const DETOUR: &str = "/proc/self/root";
 pub(crate) struct Checkouts {
     /// Numbered from 1.
     folders: Vec<PathBuf>,
+    /// The folder in which a program with a checkout of its own starts.
+    start: Option<PathBuf>,
     is_portable: bool,
     /// Folders of the disk, each with the one in a checkout whose files it shows.
     pub(super) mounts: RefCell<Vec<(String, String)>>,
@@ -36,26 +39,51 @@ impl Checkouts {
             let source = source.canonicalize().ok().filter(|source| source.is_dir())?;
             Some(if is_mounted(target.trim_end_matches('/')) { source.parent()?.to_owned() } else { source })
         };
-        let folders = start_of(program).into_iter().chain(program.volumes.iter().filter_map(around));
+        let own = program.checkout.as_ref().filter(|_| program.root.is_none()).and_then(|checkout| {
+            let start = sim::host::start_folder(&program.command).canonicalize().ok()?;
+            Some((start.join(checkout).canonicalize().ok()?, start))
+        });
+        let (own, start) = own.unzip();
+        let folders =
+            own.or_else(|| start_of(program)).into_iter().chain(program.volumes.iter().filter_map(around));
         let path = if program.is_portable { sim::host::path() } else { String::new() };
         let loose = path.split(':').filter(|folder| folder.starts_with('/'));
         let loose = loose
             .filter_map(|folder| Path::new(folder).canonicalize().ok())
             .filter(|folder| is_loose(folder));
         let folders = folders.chain(loose).filter(|_| program.root.is_none()).collect();
-        Self { folders, is_portable: program.is_portable, mounts: RefCell::default() }
+        Self { folders, start, is_portable: program.is_portable, mounts: RefCell::default() }
     }
 
-    /// What a portable program calls the machine's `folder` of its `PATH`, if that is one of them.
+    /// Where the machine has the program's own checkout.
+    pub(crate) fn own(&self) -> Option<&Path> {
+        self.start.as_ref().and(self.folders.first()).map(PathBuf::as_path)
+    }
+
+    /// What a program with a checkout of its own calls the folder that it starts in.
+    pub(crate) fn start(&self) -> Option<String> {
+        self.name(self.start.as_ref()?)
+    }
+
+    /// What it calls the machine's `path`, if that is in its own checkout.
+    pub(crate) fn in_own(&self, path: &Path) -> Option<String> {
+        self.own().filter(|own| path.starts_with(own)).and_then(|_| self.name(path))
+    }
+
+    /// What a program calls the machine's `folder` of its `PATH`, if that is in its own checkout, or loose and the program portable.
     pub(crate) fn of_path(&self, folder: &str) -> Option<String> {
+        if let Some(name) = self.in_own(Path::new(folder)) {
+            return Some(name);
+        }
         let folder =
             Path::new(folder).canonicalize().ok().filter(|folder| self.is_portable && is_loose(folder))?;
         self.name(&folder)
     }
 
-    /// What a portable program calls its own `file`, if that is in one of them.
+    /// The same for its own `file`.
     pub(crate) fn of_program(&self, file: &Path) -> Option<String> {
-        self.name(file).filter(|_| self.is_portable && file.parent().is_some_and(stands_alone))
+        let is_loose = || self.is_portable && file.parent().is_some_and(stands_alone);
+        self.in_own(file).or_else(|| self.name(file).filter(|_| is_loose()))
     }
 
     /// Their names below `/`.

@@ -6,6 +6,7 @@ use crate::machine::errno::{Answer, Errno};
 use crate::machine::io::open::FileKind;
 use crate::machine::page::call;
 use crate::machine::process::thread::{Reply, Thread};
+use crate::machine::process::used;
 use sim::fs::volume;
 use std::collections::BTreeMap;
 use std::fs;
@@ -21,10 +22,15 @@ impl Thread {
         if disk.shows_machines(path) {
             let real = disk.lower.real(path);
             inputs::note(&real, Use::Listing);
+            let is_project = super::checkout::direct(&real).is_some();
+            if is_project {
+                used::note_name(&real, disk);
+            }
             for entry in fs::read_dir(real).into_iter().flatten().flatten() {
                 let name = entry.file_name();
                 let child = super::paths::join(path, &text_of(name.as_bytes()));
                 if !disk.is_hidden(&child)
+                    && !(is_project && sim::host::is_own_folder(&entry.path()))
                     && let Ok(file) = entry.metadata()
                 {
                     names.insert(name.as_bytes().to_vec(), (file.ino(), file.mode()));

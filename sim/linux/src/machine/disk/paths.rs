@@ -12,6 +12,7 @@ use crate::machine::io::open::FileKind;
 use crate::machine::page::call;
 use crate::machine::process::credentials::{Capability, permit};
 use crate::machine::process::thread::Thread;
+use crate::machine::process::used;
 use crate::machine::pseudo::contents::{Made, is_system};
 use sim::fs::volume;
 use std::ffi::{CString, OsString};
@@ -280,6 +281,13 @@ impl Thread {
         if disk.add_passwords(path)? {
             return Ok(Some((Place::Disk, Entry::File)));
         }
+        // Paths that were compiled into a program lead to the same files as its relative ones.
+        let checkouts = &disk.lower.checkouts;
+        if let Some(name) =
+            checkouts.own().filter(|own| own.as_os_str() == path).and_then(|own| checkouts.name(own))
+        {
+            return Ok(Some((Place::Machine, Entry::Link(name))));
+        }
         let real = disk.lower.real(path);
         inputs::note(&real, Use::Name);
         if disk.lower_directories.borrow().contains_key(path) {
@@ -292,6 +300,7 @@ impl Thread {
                 disk.lower_directories.borrow_mut().insert(path.to_owned(), disk.lower.rights(&real, &file));
                 Entry::Directory
             } else if file.is_symlink() {
+                used::note_name(&real, disk);
                 Entry::Link(text_of(fs::read_link(&real)?.as_os_str().as_bytes()))
             } else {
                 Entry::File

@@ -126,6 +126,8 @@ impl Disk {
             inputs::note(source, Use::Listing);
             let mut names =
                 fs::read_dir(source)?.map(|entry| Ok(entry?.file_name())).collect::<io::Result<Vec<_>>>()?;
+            sim::node::uses_name(source.to_owned());
+            names.retain(|name| !sim::host::is_own_folder(&source.join(name)));
             names.sort();
             // Python's caches are only valid with the dates of their sources.
             for name in names.iter().filter(|name| *name != "__pycache__") {

@@ -77,7 +77,8 @@ pub(crate) fn find(program: &crate::Program, disk: &Disk) -> Result<Executable, 
     if !name.contains('/') {
         // A script gets its own path.
         let real = on_path(name)?;
-        return examine(&real, &real.to_string_lossy(), disk);
+        let seen = disk.lower.checkouts.in_own(&real).unwrap_or_else(|| real.to_string_lossy().into_owned());
+        return examine(&real, &seen, disk);
     }
     let own = disk.real(name);
     if own.is_file() {

@@ -147,6 +147,11 @@ fn loader_error(command: &mut Command) -> Option<String> {
 
 /// The folder that `program` starts in, as it names it and as the kernel does.
 fn first_folder(host: &Host, program: &Program) -> io::Result<(String, CString)> {
+    if let Some(folder) = host.disk.lower.checkouts.start() {
+        let real = Some(host.disk.real(&folder)).filter(|own| own.is_dir());
+        let real = c_path(&real.unwrap_or_else(|| host.disk.lower.real(&folder)))?;
+        return Ok((folder, real));
+    }
     let (disk, named) = (&host.disk, join("/", program.folder.as_deref().unwrap_or_default()));
     let lower = disk.lower.followed(&named);
     let folder = disk.lower.path(&lower);

@@ -260,6 +260,7 @@ impl Thread {
             if by_default != 0 {
                 self.process.prepare_end();
             }
+            self.process.note_given(raised.signal);
             taken[count] = raised;
             count += 1;
         }

@@ -166,7 +166,10 @@ impl Thread {
                 // What it wrote before it crashed.
                 self.process.take_streams(self);
                 if let Some(end) = self.process.reap() {
-                    self.blame_host(end);
+                    // A write through a map has found no room.
+                    if end == End::Signalled(libc::SIGBUS) {
+                        requirements::full_disk().into_iter().for_each(branch::give_up);
+                    }
                     self.process.finish(end);
                 }
                 return false;
@@ -192,19 +195,6 @@ impl Thread {
                 host.finish(Err(refusal));
                 return false;
             }
-        }
-    }
-
-    /// Gives a branch up if the host has caused this `end` of its process. The simulation's own SIGKILL never comes in a turn.
-    fn blame_host(&self, end: End) {
-        let node = self.process.host.name();
-        match end {
-            End::Signalled(libc::SIGKILL) => branch::give_up(format_args!(
-                "a program on {node} was killed, perhaps because the host ran out of memory"
-            )),
-            // A write through a map has found no room.
-            End::Signalled(libc::SIGBUS) => requirements::full_disk().into_iter().for_each(branch::give_up),
-            _ => {}
         }
     }
 

@@ -36,6 +36,13 @@ pub(crate) fn note_file(real: &Path, disk: &Disk) {
     }
 }
 
+/// Notes a folder that a program lists, or a link that it follows.
+pub(crate) fn note_name(real: &Path, disk: &Disk) {
+    if disk.lower.image.is_none() {
+        sim::node::uses_name(checkout::direct(real).unwrap_or_else(|| real.to_owned()));
+    }
+}
+
 fn note_maps(pid: i32, disk: &Disk) {
     let maps = text_of(&read(format!("/proc/{pid}/maps").as_ref()).unwrap_or_default());
     // Address, access, offset, device, inode and path.
