@@ -1,6 +1,7 @@
 //! Finds the line of a program's log that says why it ended: the exception, not what is printed after it.
 
 mod crash;
+pub(crate) mod defect;
 
 pub(crate) use crash::{is_frame, is_rust_panic, rust_panic};
 

@@ -4,7 +4,7 @@ use crate::formation::Formation;
 use crate::names::Names;
 use crate::test_runners::Summaries;
 use crate::tolerances::LOG_LAST_NS;
-use sim::fault::{Inject, Member};
+use sim::fault::{Inject, SWEPT};
 use sim::history::{Down, Event, Fact, NodeIndex};
 use sim::plan::Plan;
 use sim::stack::listed_roles;
@@ -24,8 +24,8 @@ pub(crate) struct RunErrors {
     names: Names,
     formation: Formation,
     roles: Vec<String>,
-    /// By fault, the roles whose leader must be known.
-    targets: Vec<Vec<String>>,
+    /// The roles whose leader a fault of the scenario needs.
+    targets: Vec<String>,
     /// Roles that have had a leader.
     led: BTreeSet<String>,
     /// By node, its last unsupported call, and when its program last complained of one.
@@ -43,22 +43,13 @@ pub(crate) struct RunErrors {
 
 impl RunErrors {
     pub(crate) fn new(plan: &Plan) -> Self {
-        let programs: BTreeSet<&str> = sim::stack::program_roles(&plan.settings).collect();
-        let leaders = |fault: &sim::fault::Fault| {
-            // The only node of a role is its leader.
-            let is_open =
-                |member: &Member<'_>| plan.nodes.iter().filter(|node| member.has(&node.role)).count() > 1;
-            let needs_one = |member: &Member<'_>| {
-                member.rank > 0 || member.roles().any(|role| programs.contains(role)) && is_open(member)
-            };
-            let members = fault.inject.targets().into_iter().filter_map(Member::of);
-            members.filter(needs_one).map(|member| member.role.to_owned()).collect()
-        };
+        // A sweep has seen a leader without its faults, so these may be why there is none.
+        let told = plan.faults.iter().filter(|fault| !fault.name.starts_with(SWEPT));
         Self {
             names: Names::of(plan),
             formation: Formation::new(plan),
             roles: plan.nodes.iter().map(|node| node.role.clone()).collect(),
-            targets: plan.faults.iter().map(leaders).collect(),
+            targets: told.flat_map(|fault| plan.leaders_needed(fault)).collect(),
             led: BTreeSet::new(),
             unsupported: BTreeMap::new(),
             commands: plan.faults.iter().map(|fault| matches!(fault.inject, Inject::Command(_))).collect(),
@@ -80,9 +71,11 @@ impl RunErrors {
         if let Some(text) = failed_command(&event.fact).filter(|_| !self.is_disturbed) {
             self.failed_command.get_or_insert(format!("{}: {text}", self.names.name(event.node)));
         }
-        // The system must keep its laws after a failed command, too.
-        if let (Fact::End { .. }, Some(reason)) = (&event.fact, &self.failed_command) {
-            self.first.get_or_insert((u64::MAX, reason.clone()));
+        // The system must keep its laws after a failed command, and without a fault, too.
+        if matches!(event.fact, Fact::End { .. })
+            && let Some(reason) = self.failed_command.clone().or_else(|| self.without_leader())
+        {
+            self.first.get_or_insert((u64::MAX, reason));
         }
         if let Some(reason) = self.without_tests(event) {
             self.first.get_or_insert((u64::MAX, reason));
@@ -104,17 +97,21 @@ impl RunErrors {
         ))
     }
 
+    /// The error if a fault needs a leader, and the whole run has shown none.
+    fn without_leader(&self) -> Option<String> {
+        let is_unknown = |roles: &&String| !listed_roles(roles).any(|role| self.led.contains(role));
+        let role = self.targets.iter().find(is_unknown)?;
+        Some(format!(
+            "no leader of {role} is known, so a fault can't begin: set the role's `leader` to a command that succeeds only on the leader"
+        ))
+    }
+
     fn error(&mut self, event: &Event) -> Option<String> {
         match &event.fact {
             Fact::RunError { reason } => return Some(format!("{}: {reason}", self.names.name(event.node))),
             Fact::Lead { .. } => self.led.extend(self.roles.get(event.node.0 as usize).cloned()),
             Fact::FaultStart { fault, .. } => {
                 self.is_disturbed |= self.commands.get(*fault as usize) != Some(&true);
-                let is_unknown = |roles: &&String| !listed_roles(roles).any(|role| self.led.contains(role));
-                let role = self.targets.get(*fault as usize)?.iter().find(is_unknown)?;
-                return Some(format!(
-                    "no leader of {role} is known when the fault begins: begin it later, or set the role's `leader` to a command that succeeds only on the leader"
-                ));
             }
             Fact::Unsupported { .. } => {
                 self.unsupported.insert(event.node, (event.fact.message()?.into_owned(), None));

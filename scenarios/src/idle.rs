@@ -65,7 +65,7 @@ fn without_leader(scenario: &Scenario, stack: &Arc<dyn Stack>) -> Option<Diagnos
     };
     let first = plan.faults.iter().filter(needs_one).min_by_key(|fault| fault.start_ns)?.clone();
     if first.after.is_none() {
-        (plan.duration_ns, plan.drain_ns) = (first.start_ns + 1, 0);
+        (plan.duration_ns, plan.drain_ns) = (first.end_ns, 0);
     }
     let limits = Limits { polls: Some(POLLS_MAX), ..Limits::default() };
     let report = runner::run(&plan, stack, Options { limits, ..Options::default() }).ok()?;

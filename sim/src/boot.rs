@@ -4,7 +4,7 @@
 //! part have the same history until then.
 
 use crate::duration_text;
-use crate::plan::{DiskPlan, Objectives, Plan, Workload};
+use crate::plan::{DiskPlan, NetworkPlan, Objectives, Plan, Workload};
 use std::collections::BTreeMap;
 
 /// The setting with the time at which the boot ends at the latest.
@@ -30,6 +30,7 @@ impl Plan {
             settings,
             usual: BTreeMap::new(),
             workload: Workload::default(),
+            network: NetworkPlan { drain_after_retransmissions: false, ..self.network.clone() },
             disk: DiskPlan { warm_ns: 0, ..self.disk.clone() },
             faults: Vec::new(),
             ..self.clone()

@@ -9,7 +9,9 @@ pub use crate::fault_effect::{Counted, Effect};
 pub use crate::fault_stall::Stall;
 pub use crate::file_pattern::FilePattern;
 #[cfg(not(live))]
-pub use crate::simulated::faults::{at_call, at_call_on, has_commands, next_command, waits_for_calls};
+pub use crate::simulated::faults::{
+    at_call, at_call_on, has_commands, hit_nodes, next_command, set_silent, waits_for_calls,
+};
 pub use crate::trigger::call::{CALLS, CALLS_OF_CONNECTIONS, CALLS_OF_FILES, Call, RARE_CALL};
 pub use crate::trigger::member::{Leaders, Member};
 pub use crate::trigger::message;
@@ -78,6 +80,26 @@ pub struct Fault {
     pub inject: Inject,
 }
 
+/// How the names of the faults begin that a sweep adds to a plan.
+pub const SWEPT: &str = "sweep-";
+
+impl Inject {
+    /// Whether the processes of its nodes start anew.
+    pub fn restarts(&self) -> bool {
+        matches!(
+            self,
+            Self::PowerLoss(_)
+                | Self::MainsLoss(_)
+                | Self::Crash(_)
+                | Self::CrashLoop(_)
+                | Self::Restart(_)
+                | Self::GracefulStop(_)
+                | Self::LostDisk(_)
+                | Self::Damage(_)
+        )
+    }
+}
+
 #[cfg(not(live))]
 impl Injectable for Fault {
     fn schedule(&self) -> Schedule<'_> {
@@ -99,6 +121,14 @@ impl Injectable for Fault {
 
     fn is_command(&self) -> bool {
         matches!(self.inject, Inject::Command(_))
+    }
+
+    fn is_stall(&self) -> bool {
+        matches!(self.inject, Inject::Stall(_))
+    }
+
+    fn restarts(&self) -> bool {
+        self.inject.restarts()
     }
 
     fn targets(&self) -> Vec<&str> {

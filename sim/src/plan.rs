@@ -1,7 +1,7 @@
 //! Plans: scenarios with every choice made, from which a [world](crate::world) is created.
 
 use crate::duration_text;
-use crate::fault::{Fault, Inject};
+use crate::fault::{Fault, Inject, Member};
 use crate::secrets::{Mask, Secrets, references};
 use crate::stack::{DRAW, DRAWN_SEED};
 use serde::{Deserialize, Serialize};
@@ -80,6 +80,18 @@ impl Plan {
     /// Whether all its servers are unmodified programs.
     pub fn is_programs(&self) -> bool {
         self.stack == crate::stack::PROGRAMS
+    }
+
+    /// The roles whose leader must be known before `fault` can begin. One entry may list the roles of a cluster.
+    pub fn leaders_needed(&self, fault: &Fault) -> Vec<String> {
+        let is_program =
+            |member: &Member<'_>| crate::stack::program_roles(&self.settings).any(|role| member.has(role));
+        // The only node of a role is its leader.
+        let is_open =
+            |member: &Member<'_>| self.nodes.iter().filter(|node| member.has(&node.role)).count() > 1;
+        let members = fault.inject.targets().into_iter().filter_map(Member::of);
+        let needy = members.filter(|member| member.rank > 0 || is_program(member) && is_open(member));
+        needy.map(|member| member.role.to_owned()).collect()
     }
 
     /// Its settings with the values of draws and of secrets, which must not be stored. A missing value leaves its reference.
@@ -333,6 +345,9 @@ pub struct NetworkPlan {
     /// Time of retransmissions until a connection fails.
     #[serde(with = "duration_text", rename = "retransmit-timeout")]
     pub retransmit_timeout_ns: u64,
+    /// Whether the plan's drain counts from when TCP has sent again what the faults have dropped.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub drain_after_retransmissions: bool,
 }
 
 impl Default for NetworkPlan {
@@ -350,6 +365,7 @@ impl Default for NetworkPlan {
             connect_timeout_ns: 130_000_000_000,
             syn_linear_timeouts: four(),
             retransmit_timeout_ns: 924_600_000_000,
+            drain_after_retransmissions: false,
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::ids::IdSet;
 use crate::names::{Names, Stamp};
-use crate::tolerances::{SERVED_WITHIN_NS, UNANSWERED_NS};
+use crate::tolerances::{IN_FLIGHT_NS, SERVED_WITHIN_NS, UNANSWERED_NS};
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
 use sim::duration_text::readable;
@@ -34,6 +34,8 @@ struct Seen {
     open: BTreeMap<Id, Job>,
     /// A job may be done before its acknowledgement arrives.
     done: IdSet,
+    /// Those of them whose end was reported, and that count once they are acknowledged.
+    early: BTreeSet<Id>,
     /// Number of jobs whose end was watched. A client that only prints `acknowledge` says nothing about that.
     watched: u64,
     /// Whether any acknowledged request has ended, even at once.
@@ -44,6 +46,7 @@ struct Seen {
     newest_done_ns: u64,
     faults: BTreeSet<u32>,
     calm_since_ns: u64,
+    healed_ns: Option<u64>,
     /// Number of open jobs that may still have been done.
     unsure: usize,
 }
@@ -62,7 +65,7 @@ impl Seen {
     fn end(&mut self, at_ns: u64, id: Id, is_reported: bool) {
         self.done.insert(id);
         let Some(job) = self.open.remove(&id) else {
-            self.watched += u64::from(is_reported);
+            self.early.extend(is_reported.then_some(id));
             return;
         };
         // An answer that comes with its acknowledgement is no job.
@@ -82,6 +85,13 @@ impl Seen {
         let is_idle = self.last_done_ns + least_ns <= now_ns;
         waited_ns >= least_ns.max(2 * self.slowest_ns) && (is_passed || is_idle)
     }
+
+    /// Whether `job` came after the load's end, and has taken no longer than jobs do. A producer that never stops always has such.
+    fn is_in_flight(&self, job: &Job, now_ns: u64) -> bool {
+        let at_ns = job.acknowledged.at_ns;
+        self.healed_ns.is_some_and(|healed_ns| healed_ns <= at_ns)
+            && now_ns - at_ns <= IN_FLIGHT_NS.max(2 * self.slowest_ns)
+    }
 }
 
 impl Jobs {
@@ -94,7 +104,7 @@ impl Jobs {
                 );
                 let line = self.names.line(&job.acknowledged.event(Fact::Acknowledge { id: *id }));
                 self.violations.add(at_ns, "never done", Some(*id), message, line);
-            } else {
+            } else if !self.seen.is_in_flight(job, at_ns) {
                 self.seen.unsure += 1;
             }
         }
@@ -110,6 +120,8 @@ impl Invariant for Jobs {
             Fact::Acknowledge { id } if !seen.done.contains(id) => {
                 seen.open.entry(id).or_insert(Job { acknowledged: Stamp::of(event), waited_ns: None });
             }
+            Fact::Acknowledge { id } => seen.watched += u64::from(seen.early.remove(&id)),
+            Fact::Healed {} => seen.healed_ns = Some(event.at_ns),
             Fact::Done { id } => seen.end(event.at_ns, id, true),
             Fact::Receive { id, .. } | Fact::Refuse { id, .. } | Fact::Written { id } => {
                 seen.end(event.at_ns, id, false)
@@ -126,7 +138,9 @@ impl Invariant for Jobs {
                 seen.faults.remove(&fault);
                 seen.calm_since_ns = event.at_ns;
             }
-            Fact::End { .. } if seen.watched > 0 || seen.has_ends => self.judge(event.at_ns),
+            Fact::End { .. } if seen.watched > 0 || seen.has_ends || !seen.early.is_empty() => {
+                self.judge(event.at_ns)
+            }
             _ => {}
         }
     }

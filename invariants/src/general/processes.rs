@@ -6,7 +6,7 @@ mod registration;
 use crate::bounds::{Bound, Keepers};
 use crate::logs::without_colours;
 use crate::names::Names;
-use crate::reason;
+use crate::reason::{self, defect};
 use crate::tolerances::{LOG_LAST_NS, LOG_RECENT_NS, LOG_SIGNAL_NS};
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
@@ -19,7 +19,7 @@ use sim::plan::Plan;
 use sim::stack::{RESTART, program_roles};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// Only faults may end processes. Exempt are processes that restart because their disk fails, or that lack
+/// Only faults may end processes. Exempt are processes that decide to end because their disk fails, or that lack
 /// memory because of other programs. So are Kafka's brokers that give up waiting for the others.
 pub const LAW: Law = Law {
     name: "processes",
@@ -114,8 +114,7 @@ impl Processes {
     fn judge_panics(&mut self, now_ns: u64, ended: Option<NodeIndex>) {
         for panic in self.panics.take(now_ns, ended) {
             let (event, text) = (&panic.event, panic.text());
-            let is_excused =
-                self.excused.iter().any(|(node, how, _)| (*node, *how) == (event.node, Down::Returned));
+            let is_excused = self.may_end(event.node, Down::Returned) && !defect::names_bug(&text);
             if !is_excused && !self.panics.allows(event.node, &text) {
                 let message = format!("a thread or task of {} panicked: {text}", self.names.name(event.node));
                 let (shape, evidence) = (format!("panic at {}", panic.place()), vec![self.names.line(event)]);
@@ -124,6 +123,16 @@ impl Processes {
                 self.violations.add_all(at_ns, &shape, None, message, evidence);
             }
         }
+    }
+
+    /// Whether a fault allows the process of `node` to end in this way.
+    fn may_end(&self, node: NodeIndex, cause: Down) -> bool {
+        self.excused.iter().any(|(hit, how, _)| (*hit, *how) == (node, cause))
+    }
+
+    /// Whether the process that ends with `exit` has died of its own bug, which nothing excuses.
+    fn has_bug(&self, exit: &Event) -> bool {
+        self.log.get(exit.node.0 as usize).is_some_and(|log| log.shows_bug(exit.at_ns))
     }
 
     fn ended(&mut self, event: &Event, cause: &str, shape: &str) {
@@ -168,7 +177,7 @@ impl Processes {
                 }
             }
             Fact::Exit { cause: cause @ (Down::OutOfMemory | Down::Returned) }
-                if !self.excused.iter().any(|(node, how, _)| (*node, how) == (event.node, cause)) =>
+                if !self.may_end(event.node, *cause) || *cause == Down::Returned && self.has_bug(event) =>
             {
                 let node = event.node.0 as usize;
                 let log = self.log.get(node).filter(|_| *cause == Down::Returned);
@@ -297,6 +306,14 @@ impl Log {
             self.lines.pop_front();
         }
         self.lines.push_back((at_ns, line.to_owned()));
+    }
+
+    /// Whether the program has ended at `now_ns` by a bug, and not by its own decision.
+    fn shows_bug(&self, now_ns: u64) -> bool {
+        let last = self.lines.iter().filter(|(at_ns, _)| now_ns <= at_ns + LOG_LAST_NS);
+        let lines = Vec::from_iter(last.map(|(_, line)| without_colours(line)));
+        self.ended.as_ref().is_some_and(defect::is_fatal_bug)
+            || defect::shows_bug(&Vec::from_iter(lines.iter().map(String::as_str)))
     }
 
     /// The end at `now_ns`, which the last line reports.

@@ -14,6 +14,11 @@ pub(super) fn last(lines: &[&str]) -> Option<(usize, String)> {
     Some(if is_cause(&last) { last } else { all.find(is_cause).unwrap_or(last) })
 }
 
+/// The first crash report.
+pub(super) fn first(lines: &[&str]) -> Option<String> {
+    (0..lines.len()).find_map(|at| crash(lines, at))
+}
+
 /// Whether `line` may be a part of a stack trace.
 pub(crate) fn is_frame(line: &str) -> bool {
     let is_call = line.ends_with(')') && line.split('(').next().is_some_and(|name| !name.contains(' '));

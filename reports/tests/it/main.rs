@@ -31,6 +31,8 @@ mod evidence_coverage;
 mod evidence_forms;
 mod evidence_logs;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod excuses;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod experiments;
 mod failing_runs;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

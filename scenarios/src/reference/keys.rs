@@ -171,6 +171,10 @@ fn network() -> Key {
             "connection attempts at intervals of 1 s, before these double: 4 since Linux 6.5, 0 before",
         ),
         ("retransmit-timeout", "time limit of retransmissions, after which a connection fails"),
+        (
+            "drain-after-retransmissions",
+            "whether `drain` counts from when TCP has sent again what the faults have dropped",
+        ),
     ]);
     key("network", why, keys, "network = { same-rack = \"50us\" }")
 }
@@ -401,6 +405,7 @@ fn part<T: Part>(whys: &[(&str, &str)]) -> Shape {
         #[expect(clippy::cast_precision_loss, reason = "small bounds")]
         let shape = match &default {
             toml::Value::String(_) => Shape::Written("a duration such as `1ms`"),
+            toml::Value::Boolean(_) => Shape::Flag,
             toml::Value::Float(_) => Shape::Number(least as f64, most as f64),
             _ if name.contains("bytes") => written_or("a size such as `1MiB`", Shape::Whole(least, most)),
             _ => Shape::Whole(least, most),

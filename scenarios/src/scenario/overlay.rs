@@ -11,12 +11,17 @@ use toml::de::DeValue;
 /// A part of a plan that a table can change.
 pub(crate) trait Part: Default + Serialize + DeserializeOwned {
     /// All its keys with their defaults.
-    fn defaults() -> toml::Table {
-        written(Self::default())
-    }
+    fn defaults() -> toml::Table;
 }
 
-impl Part for NetworkPlan {}
+impl Part for NetworkPlan {
+    /// Plans have `drain-after-retransmissions` only if it is set.
+    fn defaults() -> toml::Table {
+        let mut defaults = written(Self::default());
+        defaults.insert("drain-after-retransmissions".to_owned(), false.into());
+        defaults
+    }
+}
 
 impl Part for DiskPlan {
     /// Plans have `warm` only if it is set.

@@ -35,6 +35,8 @@ pub async fn attend(process: Process) {
     if let Some((settings, endpoint)) = Settings::all(&process.deployment).into_iter().find_map(own) {
         let settings = Arc::new(settings);
         let _admitting = sim::task::spawn(admit(settings.clone(), endpoint.clone()));
+        #[cfg(not(live))]
+        super::silence::watch(process.deployment.plan(), &settings, &endpoint);
         let answer = move |question: Vec<u8>| {
             let (settings, endpoint) = (settings.clone(), endpoint.clone());
             async move { answer(&settings, &endpoint, &question).await }

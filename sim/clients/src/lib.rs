@@ -44,6 +44,8 @@ mod rsa;
 mod s3;
 mod session;
 mod settings;
+#[cfg(not(live))]
+mod silence;
 mod staying;
 mod transactions;
 mod trouble;

@@ -29,6 +29,7 @@ pub(crate) fn record(line: &str) {
     tracing::debug!(target: "hogwash_output", "{}", node::with_mask(|mask| mask.conceal(line)));
     let fact = clients::fact(line).unwrap_or_else(|| Fact::Note { text: line.to_owned() });
     clients::notice(&fact);
+    crate::jobs::notice(&fact);
     let new = |(value, _): &(Digest, String)| TOLD.with_borrow_mut(|told| told.insert(*value));
     for (value, text) in values(&fact, line).into_iter().filter(new) {
         node::record(Fact::Value { value, text });

@@ -27,6 +27,8 @@ pub mod images;
 #[cfg_attr(hogwash_lean, path = "lean/judging.rs")]
 mod judging;
 #[cfg(not(live))]
+mod jobs;
+#[cfg(not(live))]
 mod keys;
 #[cfg(not(live))]
 pub mod known_products;

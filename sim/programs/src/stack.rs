@@ -294,7 +294,11 @@ impl<S: Stack> Stack for Hosting<S> {
         };
         Box::pin(async move {
             facts::all_done().await;
-            own.await
+            let has_drained = own.await;
+            if has_drained {
+                crate::jobs::all_done(life::is_finished).await;
+            }
+            has_drained
         })
     }
 }

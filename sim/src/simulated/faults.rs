@@ -6,6 +6,7 @@ mod effect;
 mod injection;
 mod rarity;
 pub(crate) mod stalls;
+mod waits;
 
 pub(crate) use armed::Armed;
 #[cfg(has_std_fs)]
@@ -14,6 +15,7 @@ pub use armed::{at_call, at_call_on, waits_for_calls};
 pub use commands::{has_commands, next_command};
 pub(crate) use effect::{counts_messages, handshake_lost, sent, strikes};
 pub(crate) use injection::{Heal, Injectable, Injection, Schedule};
+pub use waits::{hit_nodes, set_silent};
 
 use super::event_queue::QueuedEvent;
 use super::kernel::{self, Kernel};
@@ -36,7 +38,8 @@ pub(crate) fn schedule(kernel: &mut Kernel, faults: &[impl Injectable + Clone]) 
             kernel.event_queue.push(start_ns, QueuedEvent::Control(Box::new(arm)));
         } else {
             let end_ns = end_ns.max(start_ns);
-            plan_beginning(kernel, Beginning { index, fault, start_ns, end_ns, trigger_node: None });
+            let (trigger_node, has_waited) = (None, false);
+            plan_beginning(kernel, Beginning { index, fault, start_ns, end_ns, trigger_node, has_waited });
         }
     }
 }
@@ -53,7 +56,7 @@ pub(crate) fn set_off(kernel: &mut Kernel, set_off: Vec<SetOff>) {
             continue;
         }
         kernel.record(WORLD, Fact::SetOff { fault: index, event, cause });
-        plan_beginning(kernel, Beginning { index, fault, start_ns, end_ns, trigger_node });
+        plan_beginning(kernel, Beginning { index, fault, start_ns, end_ns, trigger_node, has_waited: false });
     }
 }
 
@@ -65,6 +68,8 @@ struct Beginning {
     end_ns: u64,
     /// The node of the triggering event.
     trigger_node: Option<NodeIndex>,
+    /// Whether its own start has passed.
+    has_waited: bool,
 }
 
 fn plan_beginning(kernel: &mut Kernel, beginning: Beginning) {
@@ -72,24 +77,51 @@ fn plan_beginning(kernel: &mut Kernel, beginning: Beginning) {
     kernel.event_queue.push(beginning.start_ns, QueuedEvent::Control(Box::new(move || begin(beginning))));
 }
 
+/// Returns `beginning` with the nodes that it hits, unless it must [wait](waits).
+fn unless_it_waits(kernel: &mut Kernel, beginning: Beginning) -> Option<(Beginning, Vec<NodeIndex>)> {
+    let Beginning { index, ref fault, start_ns, end_ns, trigger_node, has_waited } = beginning;
+    kernel.armed.starts.remove(&(start_ns, index));
+    let nodes = resolve(kernel, &fault.targets(), trigger_node);
+    let Some(reason) = waits::reason(kernel, index, &**fault, &nodes) else {
+        return Some((beginning, nodes));
+    };
+    if !has_waited {
+        let text = format!("the fault `{}` waits until {reason}", fault.schedule().name);
+        kernel.record(WORLD, Fact::Note { text });
+    }
+    let start_ns = kernel.event_queue.now_ns().saturating_add(waits::RETRY_NS);
+    if start_ns < end_ns {
+        plan_beginning(kernel, Beginning { start_ns, has_waited: true, ..beginning });
+    }
+    None
+}
+
+/// The nodes that `fault` aims at, if it hits `nodes`. A node that is cut off from others doesn't make them its targets.
+fn aim(
+    kernel: &Kernel,
+    fault: &dyn Injectable,
+    nodes: &[NodeIndex],
+    trigger_node: Option<NodeIndex>,
+) -> Vec<NodeIndex> {
+    let Some((from, to)) = fault.links() else { return nodes.to_vec() };
+    let side = if to.len() < from.len() { to } else { from };
+    resolve(kernel, &side.iter().map(String::as_str).collect::<Vec<_>>(), trigger_node)
+}
+
 fn begin(beginning: Beginning) {
-    let Beginning { index, fault, start_ns, end_ns, trigger_node } = beginning;
-    let (nodes, roles) = kernel::with(|kernel| {
-        kernel.armed.starts.remove(&(start_ns, index));
-        let nodes = resolve(kernel, &fault.targets(), trigger_node);
+    let Some((beginning, nodes)) = kernel::with(|kernel| unless_it_waits(kernel, beginning)) else { return };
+    let Beginning { index, fault, end_ns, trigger_node, .. } = beginning;
+    let roles = kernel::with(|kernel| {
         let running = nodes.iter().filter(|node| kernel.node(**node).running).count();
         effect::begin(index, fault.effect().counted, &nodes, running as u64);
         kernel.record(WORLD, Fact::FaultStart { fault: index, nodes: nodes.clone() });
-        let aimed = match fault.links() {
-            // A node that is cut off from all others doesn't make them its targets.
-            Some((from, to)) if nodes.len() == kernel.nodes.len() => {
-                let side = if to.len() < from.len() { to } else { from };
-                resolve(kernel, &side.iter().map(String::as_str).collect::<Vec<_>>(), trigger_node)
-            }
-            _ => nodes.clone(),
-        };
-        let roles = aimed.iter().map(|node| kernel.node(*node).plan.role.clone()).collect();
-        (nodes, roles)
+        let aim = aim(kernel, &*fault, &nodes, trigger_node);
+        let named = if nodes.len() == kernel.nodes.len() { &aim } else { &nodes };
+        let roles = named.iter().map(|node| kernel.node(*node).plan.role.clone()).collect();
+        if !fault.is_stall() {
+            kernel.armed.waits.aims.insert(index, aim);
+        }
+        roles
     });
     reached::fault_began(index, fault.word(), roles);
     let heal = fault.begin(&Injection { index, end_ns, nodes, trigger_node, fault: &*fault });
@@ -100,6 +132,7 @@ fn begin(beginning: Beginning) {
             reached::fault_ended(index);
             let times = effect::end(index);
             kernel::with(|kernel| {
+                kernel.armed.waits.aims.remove(&index);
                 if effect.counted != Counted::Unknown {
                     let effect = effect.words(times);
                     kernel.record(WORLD, Fact::FaultEffect { fault: index, times, effect });

@@ -27,7 +27,7 @@ use crate::plan::Plan;
 use crate::rng::Stream;
 use crate::stack::{Client, Deployment, Process, RUN, SettingError, Stack};
 use crate::{memo, trace, workload};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Poll, Waker};
@@ -308,7 +308,10 @@ async fn live(mut plan: Arc<Plan>, stack: Arc<dyn Stack>, mut deployment: Arc<De
         (plan, deployment) = boot::finish(plan, stack.as_ref(), &deployment).await;
         booted_ns = kernel::with(|kernel| kernel.event_queue.now_ns());
     }
-    kernel::with(|kernel| faults::schedule(kernel, &plan.faults));
+    kernel::with(|kernel| {
+        kernel.armed.waits.leaders = plan.faults.iter().map(|fault| plan.leaders_needed(fault)).collect();
+        faults::schedule(kernel, &plan.faults);
+    });
     if plan.disk.warm_ns > 0 {
         let warm = QueuedEvent::Control(Box::new(|| kernel::with(Kernel::settle_disks)));
         kernel::with(|kernel| kernel.event_queue.push(plan.disk.warm_ns, warm));
@@ -317,7 +320,8 @@ async fn live(mut plan: Arc<Plan>, stack: Arc<dyn Stack>, mut deployment: Arc<De
     // Faults end with the plan's duration; this lets their ends run first.
     task::yield_now().await;
     kernel::with(|kernel| kernel.record(WORLD, Fact::Healed {}));
-    let is_drained = in_drain(plan.drain_ns, drain(&plan, stack.as_ref(), &deployment)).await;
+    let limit_ns = kernel::with(|kernel| drain_limit_ns(kernel, &plan));
+    let is_drained = in_drain(limit_ns, drain(&plan, stack.as_ref(), &deployment)).await;
     kernel::with(|kernel| {
         if is_drained {
             kernel.record(WORLD, Fact::Drained {});
@@ -327,7 +331,25 @@ async fn live(mut plan: Arc<Plan>, stack: Arc<dyn Stack>, mut deployment: Arc<De
     });
 }
 
+/// How long the drain may take that begins now.
+fn drain_limit_ns(kernel: &Kernel, plan: &Plan) -> u64 {
+    let now_ns = kernel.event_queue.now_ns();
+    let is_client = |node: NodeIndex| plan.nodes.get(node.0 as usize).is_some_and(|node| node.is_client());
+    let from_ns = match plan.network.drain_after_retransmissions {
+        true => kernel.net.retransmitted_ns(is_client).max(now_ns),
+        false => now_ns,
+    };
+    DRAIN_ENDS_NS.set(from_ns.saturating_add(plan.drain_ns));
+    DRAIN_ENDS_NS.get() - now_ns
+}
+
+/// The true time at which the drain is over, unless it is prolonged. It is known once all faults are over.
+pub fn drain_ends() -> Duration {
+    Duration::from_nanos(DRAIN_ENDS_NS.get())
+}
+
 thread_local! {
+    static DRAIN_ENDS_NS: Cell<u64> = const { Cell::new(u64::MAX) };
     /// Whether the load was ended early, and the task that waits for its end. Each world has its own thread.
     static LOAD: RefCell<(bool, Option<Waker>)> = const { RefCell::new((false, None)) };
     /// The time that the drain gets after its own.

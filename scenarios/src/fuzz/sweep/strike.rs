@@ -9,7 +9,7 @@ use crate::retime::{retime, span};
 use invariants::tolerances::{FAILOVER_OUTAGE_NS, SERVED_WITHIN_NS};
 use invariants::{errors, outages, processes, recovers, service};
 use serde::{Deserialize, Serialize};
-use sim::fault::{After, Fault, Inject};
+use sim::fault::{After, Fault, Inject, SWEPT};
 use sim::plan::Plan;
 use sim::stack::PROGRAMS;
 use std::collections::BTreeSet;
@@ -318,15 +318,7 @@ impl Strike {
     }
 
     fn with(mut self, fault: Fault, [at_ns, end_ns]: [u64; 2], hit: Vec<String>) -> Self {
-        let restarts = matches!(
-            fault.inject,
-            Inject::Crash(_)
-                | Inject::PowerLoss(_)
-                | Inject::GracefulStop(_)
-                | Inject::Damage(_)
-                | Inject::LostDisk(_)
-        );
-        self.down = if restarts { hit } else { Vec::new() };
+        self.down = if fault.inject.restarts() { hit } else { Vec::new() };
         self.faults.push(fault);
         Self { at_ns, over_ns: self.over_ns.max(end_ns), ..self }
     }
@@ -401,15 +393,14 @@ impl Strike {
         for (number, fault) in (1..).zip(&self.faults) {
             let end_ns = if fault.end_ns == 0 { plan.duration_ns } else { fault.end_ns };
             plan.faults.push(Fault {
-                name: format!("sweep-{number}{}", fault.name),
+                name: format!("{SWEPT}{number}{}", fault.name),
                 end_ns,
                 ..fault.clone()
             });
         }
-        if system.is_cluster {
-            plan.drain_ns +=
-                retransmitted_ns(&plan.faults).saturating_sub(plan.duration_ns).next_multiple_of(SECOND);
-        }
+        // TCP's pauses double, so what a cut has dropped may be sent again long after its end.
+        let is_cut = |fault: &Fault| matches!(fault.inject, Inject::Cut(_) | Inject::Flap(_));
+        plan.network.drain_after_retransmissions |= system.is_cluster && plan.faults.iter().any(is_cut);
         if self.family == Family::Stall {
             crate::planner::stalls::prepare(&mut plan);
         }
@@ -448,32 +439,5 @@ impl Strike {
         .into_iter()
         .filter_map(|(law, is_excused)| is_excused.then_some(law))
         .collect()
-    }
-}
-
-/// The time by which TCP has sent again what the cuts among `faults` have dropped. Its pauses double, and each try may fall into
-/// another cut, so it may wait for as long as it was from the first cut's start to the last one's end.
-fn retransmitted_ns(faults: &[Fault]) -> u64 {
-    let cuts = || faults.iter().filter(|fault| matches!(fault.inject, Inject::Cut(_) | Inject::Flap(_)));
-    let span = cuts().map(|cut| cut.start_ns).min().zip(cuts().map(|cut| cut.end_ns).max());
-    span.map_or(0, |(start_ns, end_ns)| end_ns + end_ns.saturating_sub(start_ns).min(RETRANSMISSION_NS))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn tcp_may_wait_for_as_long_as_a_row_of_cuts_has_taken_and_two_minutes_at_most() {
-        let retransmitted_s = |cuts: &[[u64; 2]]| {
-            let cut = Inject::Cut(sim::fault::Cut { from: Vec::new(), to: Vec::new(), both_ways: true });
-            let add = |strike: Strike, [from, to]: &[u64; 2]| {
-                strike.at(from * SECOND, (to - from) * SECOND, cut.clone())
-            };
-            retransmitted_ns(&cuts.iter().fold(Strike::new(Family::Dense, 0, ""), add).faults) / SECOND
-        };
-        assert_eq!(retransmitted_s(&[]), 0);
-        assert_eq!(retransmitted_s(&[[30, 70], [70, 86], [78, 100]]), 170);
-        assert_eq!(retransmitted_s(&[[10, 160]]), 280);
     }
 }

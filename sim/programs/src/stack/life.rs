@@ -93,6 +93,11 @@ pub(super) async fn run(program: Program, process: Process) {
     node::record(end.into());
 }
 
+/// Whether the program of `node` has done its work, and won't run again.
+pub(super) fn is_finished(node: &str) -> bool {
+    FINISHED.with_borrow(|finished| finished.contains(node))
+}
+
 async fn await_others(deployment: &Deployment, role: &str) {
     let after = awaited(deployment, role);
     let port = |role: &str| if after.contains(&role) { health::awaited_port(deployment, role) } else { 0 };

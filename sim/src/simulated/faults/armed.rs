@@ -1,6 +1,7 @@
 //! Faults that wait for a trigger.
 
 use super::rarity::Rarity;
+use super::waits::Waits;
 use super::{Injectable, effect, set_off};
 use crate::file_pattern::FilePattern;
 use crate::history::{Event, Fact, NodeIndex, WORLD};
@@ -39,6 +40,7 @@ pub(crate) struct Armed {
     pub(crate) led_roles: BTreeSet<String>,
     /// When each scheduled fault starts, and its index.
     pub(super) starts: BTreeSet<(u64, u32)>,
+    pub(crate) waits: Waits,
 }
 
 /// A fault that waits for an event.

@@ -20,6 +20,10 @@ pub(crate) trait Injectable: Send + 'static {
     fn effect(&self) -> Effect;
     /// Whether it gives its nodes a [command](super::commands).
     fn is_command(&self) -> bool;
+    /// Whether it only holds threads for moments.
+    fn is_stall(&self) -> bool;
+    /// Whether the processes of its nodes start anew.
+    fn restarts(&self) -> bool;
     /// Names of the targets on both sides.
     fn targets(&self) -> Vec<&str>;
     /// Both sides of a fault of links.

@@ -24,6 +24,8 @@ pub(super) struct Connection {
     pub(super) pipes: [Pipe; 2],
     /// Woken when the connection is established or fails.
     pub(super) caller: Option<Waker>,
+    /// When the call is sent again, if it has no answer by then.
+    pub(super) calls_again_ns: u64,
     /// The listener's port, and the caller's own.
     pub(super) port: u16,
     pub(super) from_port: u16,
@@ -223,6 +225,7 @@ impl Connection {
             ends: [End::new(from, true), End::new(to, false)],
             pipes: [Pipe::new(buffer_bytes), Pipe::new(buffer_bytes)],
             caller: None,
+            calls_again_ns: 0,
             port,
             from_port,
             ips: [from_ip, ip],

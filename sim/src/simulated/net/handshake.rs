@@ -94,7 +94,9 @@ impl Network {
         }
         let again_ns = AGAIN_NS << repeated.saturating_sub(self.syn_linear_timeouts).min(20);
         let again = NetEvent::CallAgain { connection, repeated: repeated + 1, gives_up_ns };
-        event_queue.push(gives_up_ns.min(now_ns + again_ns), event_queue::QueuedEvent::Net(again));
+        let at_ns = gives_up_ns.min(now_ns + again_ns);
+        self.connection(connection).into_iter().for_each(|one| one.calls_again_ns = at_ns);
+        event_queue.push(at_ns, event_queue::QueuedEvent::Net(again));
     }
 
     /// A call arrives at its host, unless it is lost.

@@ -1,7 +1,7 @@
 //! Transport of a connection's bytes: windows, losses and retransmissions, closes and resets.
 
 use super::capture::Payload;
-use super::connection::{SEGMENT_BYTES, Segment};
+use super::connection::{Connection, SEGMENT_BYTES, Segment};
 use super::connections::Token;
 use super::network::{NetEvent, Network};
 use super::window::PACKET_BYTES;
@@ -315,6 +315,20 @@ impl Network {
                 event_queue::QueuedEvent::Net(NetEvent::Retry { connection, side: number(side) }),
             );
         }
+    }
+
+    /// The time by which each connection that somebody waits for has sent again what was lost; 0 if nothing was. Nobody waits
+    /// for one that a client has closed.
+    pub(crate) fn retransmitted_ns(&self, is_client: impl Fn(NodeIndex) -> bool) -> u64 {
+        let is_awaited = |one: &&Connection| {
+            one.ends.iter().any(|end| end.open) && one.ends.iter().all(|end| end.open || !is_client(end.node))
+        };
+        let awaited = self.connections.iter().map(|(_, one)| one).filter(is_awaited);
+        let retries_ns = awaited.flat_map(|one| {
+            let stalled = one.pipes.iter().filter(|pipe| pipe.stalled_since_ns.is_some());
+            stalled.filter_map(|pipe| pipe.retry_at_ns).chain(one.is_calling().then_some(one.calls_again_ns))
+        });
+        retries_ns.max().unwrap_or(0)
     }
 
     pub(super) fn retry(&mut self, event_queue: &mut EventQueue, token: Token, side: usize) {
