@@ -5,6 +5,7 @@
 
 mod answers;
 mod difference;
+mod doubts;
 mod evidence;
 mod lasting;
 mod mask;
@@ -323,6 +324,9 @@ pub struct Comparison {
 pub struct Context {
     /// A sentence for each call or write of the requests that couldn't be seen.
     pub unseen: BTreeSet<String>,
+    /// By part, a sentence about something there that may be harmful, and that no reference can show to be.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub doubts: BTreeMap<String, String>,
     /// A sentence for each job that ended in an error, although it doesn't in the references.
     pub failed_jobs: BTreeSet<String>,
     /// The tables whose read stops the second request in serial order.
@@ -419,6 +423,11 @@ impl Verdict {
     pub fn unseen(&self) -> impl Iterator<Item = String> {
         let unseen = self.differences.iter().filter(|one| one.severity == Severity::NotJudged);
         unseen.map(|one| one.sentence.clone())
+    }
+
+    /// Those of them that were seen, and that only the team can judge.
+    pub fn doubts(&self) -> impl Iterator<Item = String> {
+        self.differences.iter().filter(|one| one.is_doubt()).map(|one| one.sentence.clone())
     }
 }
 

@@ -84,6 +84,11 @@ impl Difference {
         !matches!(self.reason, Reason::Trace | Reason::Unseen)
     }
 
+    /// Whether it names a place that only the team can judge.
+    pub(super) fn is_doubt(&self) -> bool {
+        self.reason == Reason::Unseen && self.part.is_none() && !self.accept.is_empty()
+    }
+
     pub(super) fn class(&self) -> Class {
         match (self.severity, self.reason, &self.part) {
             _ if !self.is_finding() => Class::Note,

@@ -14,7 +14,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The part that stands for the answers in a line of the rules file.
-const ANSWERS: &str = "answers";
+pub(super) const ANSWERS: &str = "answers";
 /// The most differences that the evidence of a verdict tells.
 const SHOWN: usize = 4;
 
@@ -80,6 +80,9 @@ impl Comparison {
             one.values.push(Value { path, found, expected: None, before: None });
         }
         differences.extend(self.harms());
+        if differences.iter().all(|one| !one.severity.fails()) {
+            differences.extend(self.doubts(&differences));
+        }
         let unseen =
             |sentence: &String| apart((Reason::Unseen, Damage::Fails, sentence.clone()), String::new());
         differences.extend(self.context.unseen.iter().map(unseen));
@@ -112,7 +115,11 @@ impl Comparison {
             gist: worst.gist(&self.context),
             evidence: [sentences(told()), remarks].concat(),
             accepting: accepting.into_iter().cloned().collect(),
-            severity: differences.iter().map(|one| one.severity).min()?,
+            severity: differences
+                .iter()
+                .filter(|one| !(one.is_doubt() && worst.is_finding()))
+                .map(|one| one.severity)
+                .min()?,
             reference,
             differences,
         })
@@ -138,8 +145,27 @@ impl Comparison {
             Mask::of(self.trial.references.iter().chain(retry.iter().flat_map(|retry| &retry.references)));
         let evidence = Evidence::new(self, &self.trial, &mask);
         let mut first = self.by_answers(&evidence);
-        let Some(retry) = retry.filter(|_| !evidence.has_given_up()) else { return first };
-        let mut later = self.nearest(&Evidence::new(self, retry, &mask), |_| true).unwrap_or_default();
+        let Some(retry) = retry else { return first };
+        let retried = Evidence::new(self, retry, &mask);
+        let mut later = self.nearest(&retried, |_| true).unwrap_or_default();
+        if evidence.has_given_up() {
+            // No reference has a retry after a stored failure. One that succeeds rightly has the effects of a success.
+            let is_odd = |one: &&Difference| one.severity.fails() && one.reason != Reason::NotUndone;
+            let parts =
+                later.findings().filter(is_odd).filter_map(|one| Some((one.part.as_ref()?, one.damage)));
+            let doubts = parts
+                .filter(|(part, _)| entries(&retried.observed, part) != entries(&evidence.observed, part))
+                .filter_map(|(part, damage)| {
+                    let why = format!(
+                        "a retry after the stored failure leaves {} as no reference does",
+                        part.name()
+                    );
+                    self.doubt(damage, part.name(), &why)
+                });
+            let doubts = Vec::from_iter(doubts.filter(|_| !first.fails()));
+            first.differences.extend(doubts);
+            return first;
+        }
         let answer = retry.observed.answers.first().cloned().flatten().unwrap_or_default();
         if first.fails() && later.fails() {
             let worst = later.findings().min_by_key(|one| one.rank());
@@ -359,7 +385,7 @@ impl Comparison {
         (!self.is_accepted(symptom.1, ANSWERS)).then(|| apart(symptom, accept))
     }
 
-    fn is_accepted(&self, damage: Damage, part: &str) -> bool {
+    pub(super) fn is_accepted(&self, damage: Damage, part: &str) -> bool {
         [damage.word(), "any"].iter().any(|damage| {
             [&self.operation, "any"]
                 .iter()

@@ -64,6 +64,7 @@ use sim::history::Fact;
 use sim::plan::Plan;
 use sim::stack::{Client, Deployment, Task};
 use std::sync::Arc;
+pub use stores::files::ROLE as DISK;
 pub use study::{Experiment, Footprint, Repeat, Study, Syncs, Topic};
 
 /// Whether `plan` names a command or a file with requests.

@@ -16,6 +16,7 @@ pub mod report;
 mod run;
 mod script;
 pub(crate) mod sender;
+mod slow_polls;
 pub(crate) mod step;
 pub(crate) mod timers;
 mod tour;
@@ -91,6 +92,7 @@ pub(crate) struct Application {
     lasting_keys: BTreeSet<String>,
     /// How long a job may wait for a poll.
     pub(crate) poll: Duration,
+    slow_polls: Vec<slow_polls::SlowPoll>,
     /// How much longer the jobs of a new version may take.
     pub(crate) job_delay: Duration,
     /// Set once the recording is made.
@@ -137,6 +139,7 @@ impl Application {
             exempt,
             lasting_keys,
             poll,
+            slow_polls: Vec::new(),
             job_delay: Duration::ZERO,
             usual: None,
             runs: Cell::new(0),

@@ -69,6 +69,9 @@ pub struct Footprint {
     /// For each of its requests that changes plain files, and by folder, how many of them are synced before its answer.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<BTreeMap<String, Syncs>>,
+    /// The same for the files that no step of the request names: those that stay open, and those of its job.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub other_files: Vec<BTreeMap<String, Syncs>>,
     /// `None` unless it adds rows, and does the same whenever it is repeated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repeat: Option<Repeat>,

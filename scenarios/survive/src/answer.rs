@@ -273,6 +273,9 @@ pub struct Answer {
     /// What couldn't be seen, and so isn't judged.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unseen: Vec<String>,
+    /// Those of them that were seen, and that only the team can judge.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub doubts: Vec<String>,
     /// Whether it has failed in a screening, and no run of its own has confirmed that yet.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_unconfirmed: bool,

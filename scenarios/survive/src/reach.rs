@@ -49,6 +49,9 @@ pub struct Reach {
     /// The conditions that the change removes or alters, and at which the requests aren't seen to go both ways.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub one_sided: Vec<OneSided>,
+    /// The places in the team's code at which statements or decorators are removed, such as the call of an access check.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed: Vec<Function>,
     /// The number of changed functions of libraries that have run; `None` if no library is watched.
     pub library_functions: Option<usize>,
     /// What has changed too, and is in none of these numbers.

@@ -6,6 +6,7 @@
 
 mod blame;
 mod choice;
+mod doubts;
 mod finding;
 mod harms;
 mod operations;
@@ -199,7 +200,7 @@ impl Work<'_, '_> {
                 let Some(answer) = answers.iter().find(|answer| answer.is_to(question)) else { continue };
                 self.tally.left -= 1;
                 self.tally.asked.push(answer.id.clone());
-                if !is_tested(answer) || !answer.unseen.is_empty() {
+                if !is_tested(answer) || answer.unseen.iter().any(|why| !answer.doubts.contains(why)) {
                     self.unjudged.insert(answer.id.clone());
                     if let Some(why) = answer.unseen.first().or(answer.causes.first()) {
                         self.tell(&format!(
@@ -240,6 +241,7 @@ impl Work<'_, '_> {
     }
 
     fn compare_schedules(&mut self, question: &Question, answer: Answer, start: &Start) -> Result<()> {
+        self.name_doubts(question, &answer)?;
         let others = answer.other_schedules.clone();
         let mut is_settled = self.prove(question, answer, start)?;
         let Some(OtherSchedules { all, mut is_whole }) = others else { return Ok(()) };

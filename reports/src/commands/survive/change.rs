@@ -189,7 +189,13 @@ fn exit(
             Exit::Violation
         }
         Exit::Success if arguments.strict && whole.is_behind() => Exit::Undecided,
-        Exit::Success if arguments.strict && whole.worse.as_ref().is_some_and(|tally| tally.is_cut_short) => {
+        Exit::Success
+            if arguments.strict
+                && whole
+                    .worse
+                    .as_ref()
+                    .is_some_and(|tally| tally.is_cut_short || !tally.doubts.is_empty()) =>
+        {
             Exit::Undecided
         }
         exit => exit,

@@ -145,6 +145,7 @@ impl Scene<'_> {
         };
         let mut context = Context {
             unseen: lab.unseen_in(self.actors.iter().map(|actor| actor.exchange)),
+            doubts: self.doubts.clone(),
             logs: lab.logs.clone(),
             sources: self.reads.iter().map(source).collect(),
             operations: names.iter().map(ToString::to_string).collect(),

@@ -49,16 +49,23 @@ fn footprint(exchanges: &[&Exchange], synced: &BTreeSet<String>) -> Footprint {
         is_synced: commits
             .then(|| exchanges.iter().any(|one| synced.contains(&requests::kind(&one.request)))),
         is_cached: repeats.map(|pair| !has_query(pair[1])).max(),
-        files: served().filter_map(|exchange| syncs(exchange)).collect(),
+        files: served().filter_map(|exchange| syncs(exchange, true)).collect(),
+        other_files: served().filter_map(|exchange| syncs(exchange, false)).collect(),
         repeat: None,
     }
 }
 
-/// By folder, the files that it changes while its user waits; `None` if there are none, or the run doesn't record their syncs.
-fn syncs(Exchange { path, before, after, label, .. }: &Exchange) -> Option<BTreeMap<String, Syncs>> {
+/// By folder, the files that it changes in steps that are `awaited` by its user, or else all others. `None` if there are none, or
+/// the run doesn't record their syncs.
+fn syncs(
+    Exchange { path, before, after, label, .. }: &Exchange,
+    awaited: bool,
+) -> Option<BTreeMap<String, Syncs>> {
     let (synced, mut all) = (label.synced.as_ref()?, BTreeMap::<_, Syncs>::new());
     let writes = path.iter().filter(|step| step.to == files::ROLE && step.is_write && !step.is_background);
-    for folder in BTreeSet::from_iter(writes.flat_map(|step| &step.objects)) {
+    let own = BTreeSet::from_iter(writes.flat_map(|step| &step.objects));
+    let others = &BTreeSet::from_iter(synced.keys().map(|(folder, _)| folder)) - &own;
+    for folder in if awaited { own } else { others } {
         let [before, after] = [before, after].map(|tables| tables.get(folder).map(|table| &table.rows));
         let is_changed = |name: &&String| {
             let [old, new] = [before, after].map(|rows| Some(&rows?.get(*name)?.fields));

@@ -63,6 +63,25 @@ fn keeps_writes(usual: &[Entry], varied: &[Entry], other: &[String]) -> bool {
     })
 }
 
+/// Each table with a column that gets the `usual` text as it was sent, but not the `unusual` one, with a sentence about that.
+/// Only the team knows whether the application means to escape, cut or clean it.
+fn altered([before, now]: [&[Entry]; 2], [usual, unusual]: [&String; 2]) -> Vec<(String, String)> {
+    let has = |entry: &Entry, path: &String, text: &String| {
+        entry.fields.iter().any(|(own, value)| own == path && value.as_ref() == Some(text))
+    };
+    let stored = before.iter().filter(|entry| entry.part.is_lasting());
+    let columns = stored.flat_map(|entry| entry.fields.iter().map(move |(path, _)| (entry, path)));
+    let is_altered = |(entry, path): &(&Entry, &String)| {
+        let mut rows = now.iter().filter(|row| row.part == entry.part).peekable();
+        has(entry, path, usual) && rows.peek().is_some() && !rows.any(|row| has(row, path, unusual))
+    };
+    let doubt = |(entry, path): (&Entry, &String)| {
+        let table = entry.part.name();
+        (table.to_owned(), format!("{path} in {table} keeps ordinary text as it was sent, but not this one"))
+    };
+    columns.filter(is_altered).map(doubt).collect()
+}
+
 /// The amounts in the later items of its lists.
 pub(super) fn later_amounts(exchange: &Exchange) -> Vec<(Place, f64)> {
     let amount = |(place, value): (Place, String)| {
@@ -152,7 +171,16 @@ impl Lab {
         }
         let body = crate::fields::cut(&String::from_utf8_lossy(&request.body), QUOTED_MOST);
         let story = vec![format!("the request has unusual text, {body}, and gets {}", answer.words())];
-        Ok(Comparison { story, ..self.judge_under(scene, Circumstance::Text, answer, earlier).await? })
+        let mut comparison = self.judge_under(scene, Circumstance::Text, answer, earlier).await?;
+        let sent = vary::values(&request);
+        for (place, usual) in texts.iter().filter(|_| comparison.trial.is_success(0)) {
+            let own = sent.iter().filter(|(own, text)| own == place && text != usual);
+            let altered = own.flat_map(|(_, text)| {
+                altered([&recorded.entries, &comparison.trial.observed.entries], [usual, text])
+            });
+            comparison.context.doubts.extend(altered);
+        }
+        Ok(Comparison { story, ..comparison })
     }
 
     /// A request that is refused for its second item must leave nothing of its first.
@@ -295,5 +323,20 @@ mod tests {
                 .flat_map(|kind| super::unusual("ann@a.example", kind))
                 .all(|text| text.ends_with("@a.example"))
         );
+    }
+
+    #[test]
+    fn text_is_altered_only_where_ordinary_text_is_kept_as_it_was_sent() {
+        let row = |title: &str, slug: &str| Entry {
+            part: Part::Table("db.notes".into()),
+            change: Change::Added,
+            fields: vec![("slug".into(), Some(slug.into())), ("title".into(), Some(title.into()))],
+            before: Vec::new(),
+        };
+        let doubts = |stored: &str| {
+            altered([&[row("Tea", "tea")], &[row(stored, "tea-")]], [&"Tea".into(), &"Tea 中".into()])
+        };
+        assert_eq!(doubts("Tea 中"), []);
+        assert!(matches!(&doubts("Tea ?")[..], [(_, why)] if why.starts_with("title in db.notes")));
     }
 }

@@ -64,6 +64,8 @@ pub(crate) struct Lab {
     pub(super) silent: RefCell<Vec<Stream>>,
     /// Whether a fault has left the system so that later experiments would be blamed.
     pub(super) is_harmed: Cell<bool>,
+    /// Whether a request has failed in a race since programs were restarted for that. It may have left a transaction open.
+    pub(super) has_loser: Cell<bool>,
 }
 
 impl Lab {
@@ -143,6 +145,7 @@ impl Lab {
             throttle: Throttle::default(),
             silent: RefCell::default(),
             is_harmed: Cell::new(false),
+            has_loser: Cell::new(false),
         };
         lab.rename_headings()?;
         context::add_unseen_operations(&mut lab.operations);

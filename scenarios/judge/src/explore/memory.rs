@@ -142,7 +142,7 @@ impl Lab {
     }
 
     /// The roles that take a step in the recording.
-    fn callers(&self) -> BTreeSet<String> {
+    pub(super) fn callers(&self) -> BTreeSet<String> {
         let all = self.operations.exchanges.iter().flat_map(|exchange| &exchange.path);
         all.map(|step| step.from.clone()).collect()
     }

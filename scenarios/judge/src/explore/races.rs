@@ -365,6 +365,10 @@ async fn observe_here(
     };
     let (answers, failed_jobs) =
         (responses.map(|response| scene.answer(response.as_ref())), scene.failed_jobs());
+    scene
+        .lab
+        .has_loser
+        .update(|had| had || answers.iter().any(|one| one.status.is_none_or(|status| status >= 400)));
     let has_error = answers.iter().any(|answer| answer.is_server_error());
     let error = has_error.then(|| scene.lab.application.compared_error(begun)).flatten();
     let actors = match (scene.name(0), scene.name(1)) {

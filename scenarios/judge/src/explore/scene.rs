@@ -20,7 +20,7 @@ use invariants::outcomes::{Change, Comparison, Entry, Part, Reference, STATUS, S
 use sim::net::tap;
 use sim::time::sleep;
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -142,8 +142,12 @@ pub(super) struct Scene<'a> {
     /// Whether releases up to 0.7.0 never raced its actors in its state.
     pub(super) is_new_check: bool,
     is_limited: Cell<bool>,
+    /// Whether its last request in serial order has got one.
+    has_server_error: bool,
     /// What its programs change whenever they start, and its requests don't.
     pub(super) of_start: Vec<Entry>,
+    /// See [`Context::doubts`](invariants::outcomes::Context::doubts).
+    pub(super) doubts: BTreeMap<String, String>,
 }
 
 impl<'a> Scene<'a> {
@@ -168,7 +172,9 @@ impl<'a> Scene<'a> {
             trace: None,
             references: Vec::new(),
             is_limited: Cell::new(false),
+            has_server_error: false,
             of_start: Vec::new(),
+            doubts: BTreeMap::new(),
         }
     }
 

@@ -56,7 +56,7 @@ pub(crate) struct Label {
     pub(crate) took_ns: u64,
     /// The [work](super::work_done) that it has taken.
     pub(crate) cost: u64,
-    /// What it has synced before its answer, if the run records that.
+    /// What it has synced before its answer, if the run records that. Files that only its job changes count at the end of that.
     pub(crate) synced: Option<crate::stores::files::SyncedFiles>,
     pub(crate) mails: Vec<Mail>,
     /// How far the clocks were set ahead just before it, and in all.

@@ -21,7 +21,7 @@ const WARM_UP: Duration = Duration::from_secs(8);
 /// One of the two watches. What happens in both is a habit.
 const WATCH: Duration = Duration::from_secs(11);
 /// A poll that is rarer than this is a sweep for what faults leave behind, and no request waits for it.
-const POLL_MAX_NS: u64 = 6_000_000_000;
+pub(super) const POLL_MAX_NS: u64 = 6_000_000_000;
 
 const GROWS: &str = "it grows without requests";
 
@@ -115,12 +115,18 @@ impl Application {
     ) -> Result<(), String> {
         let watch = WATCH.max(timer + timer / 10);
         let known = BTreeSet::from_iter(self.wire.borrow().idle.noise.keys().cloned());
+        // Only the watch before the recording knows no work. A timer has its own period.
+        let workers =
+            (self.is_compared() && work.is_empty() && timer.is_zero()).then(|| self.querying_workers());
         let first = self.snapshot(true).await?;
         self.wire.borrow_mut().is_learning_idle = true;
         sleep(watch).await;
         let second = self.snapshot(false).await?;
         sleep(watch).await;
         let third = self.snapshot(false).await?;
+        if let Some(workers) = workers {
+            self.learn_slow_polls(&workers).await;
+        }
         let mut wire = self.wire.borrow_mut();
         wire.end_idle();
         wire.idle.noise.retain(|habit, _| known.contains(habit) || !work.contains(habit));
@@ -129,6 +135,7 @@ impl Application {
         self.poll =
             Duration::from_nanos(pauses.filter(|pause_ns| *pause_ns <= POLL_MAX_NS).max().unwrap_or(0));
         drop(wire);
+        self.poll = self.poll.max(self.slow_poll());
         self.exempt_habits(&stores::changes(&first, &second), &stores::changes(&second, &third));
         Ok(())
     }

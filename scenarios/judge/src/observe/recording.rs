@@ -323,6 +323,9 @@ impl<'a> Recorder<'a> {
         let server = application.wire.borrow().server.clone();
         sim::time::sleep(label.timer).await;
         let may_write = self.until_done(&request, answered).await;
+        if let Some((synced, later)) = label.synced.as_mut().zip(application.synced_files(sent_ns)) {
+            later.into_iter().for_each(|(file, part)| _ = synced.entry(file).or_insert(part));
+        }
         let path = application.path(0, answered);
         let before = self.state.clone();
         if may_write {
@@ -361,6 +364,7 @@ impl<'a> Recorder<'a> {
         let has = |is: fn(&Step) -> bool| application.path(0, answered).iter().any(is);
         let may_write = !requests::is_read(request) || has(|step| step.is_write);
         if may_write {
+            application.await_slow_polls(&self.state).await;
             application
                 .until_quiet(QUIET[1].max(application.poll + QUIET[1] / 4) + application.job_delay)
                 .await;

@@ -12,7 +12,7 @@ use std::rc::{Rc, Weak};
 use std::time::Duration;
 
 /// The callee of all steps with files.
-pub(crate) const ROLE: &str = "disk";
+pub const ROLE: &str = "disk";
 /// The longest text that is compared value by value.
 const TEXT_MAX: usize = 1 << 16;
 /// The longest name of a file in Linux.
@@ -250,17 +250,16 @@ impl Files {
             .then(|| file.table.clone())
     }
 
-    /// Of the files that were changed after `since_ns`, what is synced by now.
+    /// Of the files that were changed after `since_ns`, when they were last read, what is synced by now.
     pub(crate) fn synced(&self, since_ns: u64) -> SyncedFiles {
         let synced = |file: &File| {
-            let part = control::on(file.node, || sim::fs::volume::synced(&file.path, since_ns));
-            (part != Synced::Nothing).then(|| ((file.table.clone(), file.name.clone()), part))
+            // No call names a file that stays open.
+            let is_changed = file.touched >= Duration::from_nanos(since_ns)
+                || !file.is_left && files::is_ready() && files::stamp(&file.path) != file.stamp;
+            let key = || (file.table.clone(), file.name.clone());
+            is_changed.then(|| (key(), sim::fs::volume::synced(&file.path, since_ns)))
         };
-        self.all
-            .values()
-            .filter(|file| file.touched >= Duration::from_nanos(since_ns))
-            .filter_map(synced)
-            .collect()
+        self.all.values().filter_map(|file| control::on(file.node, || synced(file))).collect()
     }
 
     /// Stops to follow the files of a database.

@@ -22,6 +22,8 @@ pub enum Qualification {
     NotMeasured,
     /// The change removes or alters a condition at which the requests aren't seen to go both ways.
     OneSided,
+    /// The change adds a place that only the team can judge.
+    NotJudged,
     /// The rules file accepts a difference.
     Accepted,
     /// The named branch has later commits that change a service, and the old version lacks them.
@@ -63,6 +65,7 @@ impl Qualification {
                 ("but it isn't measured whether the changed files were used".to_owned(), None)
             }
             Self::OneSided => ("but a changed condition isn't tested both ways".to_owned(), None),
+            Self::NotJudged => ("but a new difference isn't judged".to_owned(), None),
             Self::Accepted => ("with what your rules file accepts".to_owned(), None),
             Self::MergeBase { branch } => {
                 let advice = format!(

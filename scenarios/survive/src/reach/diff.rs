@@ -14,6 +14,8 @@ pub(super) struct Diff {
     pub(super) added: BTreeSet<usize>,
     /// For each deletion, the nearest line of the same block, and whether a whole block is gone, such as a function.
     pub(super) gaps: BTreeMap<usize, bool>,
+    /// Those of them where single statements or decorators are gone, and haven't only moved.
+    pub(super) removals: BTreeSet<usize>,
 }
 
 /// A number and a text.
@@ -94,8 +96,14 @@ impl Diff {
                 let (above, below) = new.split_at(until[1]);
                 let next = below.first().filter(|line| indent(line) >= depth && says_something(line));
                 let near = next.or(above.iter().rfind(|line| indent(line) <= depth && says_something(line)));
-                diff.gaps
-                    .insert(near.map_or(1, |line| line.0), deleted.iter().any(|line| indent(line) > depth));
+                let (near, is_block) =
+                    (near.map_or(1, |line| line.0), deleted.iter().any(|line| indent(line) > depth));
+                diff.gaps.insert(near, is_block);
+                let count = |all: &[Line<'_>], line: &Line<'_>| {
+                    all.iter().filter(|own| own.1.trim() == line.1.trim()).count()
+                };
+                let is_gone = |line: &Line<'_>| says_something(line) && count(&new, line) < count(&old, line);
+                diff.removals.extend((!is_block && deleted.iter().any(is_gone)).then_some(near));
             }
             from = until.map(|index| index + 1);
         }
@@ -219,7 +227,7 @@ mod tests {
     fn a_deletion_stays_in_its_branch() {
         for (gone, line) in [("c()", 4), ("d()", 3), ("e()", 2)] {
             let diff = Diff::of([OLD, &OLD.replace(gone, "# gone")], &["#"]);
-            assert_eq!(diff, Diff { gaps: [(line, false)].into(), ..Diff::default() });
+            assert_eq!((diff.added, diff.gaps), (BTreeSet::new(), [(line, false)].into()));
         }
     }
 
@@ -238,5 +246,16 @@ mod tests {
             };
             assert_eq!(Diff::of([&text("a"), &text("b")], &[]).added, (step..=5000).step_by(step).collect());
         }
+    }
+
+    #[test]
+    fn a_statement_or_decorator_is_removed_unless_it_has_moved() {
+        let old = "@route\n@members_only\ndef edit():\n    check()\n    load()\n    if gone:\n        fail()\n    save()\n";
+        let removals = |new: &str| Vec::from_iter(Diff::of([old, new], &["#"]).removals);
+        assert_eq!(removals(&old.replace("@members_only\n", "")), [2]);
+        assert_eq!(removals(&old.replace("    check()\n", "")), [4]);
+        assert!(removals(&(old.replace("    check()\n", "") + "    check()\n")).is_empty());
+        // Conditions have their own list.
+        assert!(removals(&old.replace("    if gone:\n        fail()\n", "")).is_empty());
     }
 }

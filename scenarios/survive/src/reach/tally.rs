@@ -157,6 +157,8 @@ impl Tally<'_> {
             let all = || outline[&first].statements.keys().copied();
             self.add_function(&function, self.causes(source, first, all()));
             if !edit.source.is_library {
+                let removals = lines.keys().filter(|line| edit.diff.removals.contains(line));
+                self.reach.removed.extend(removals.map(|line| Function { line: *line, ..function.clone() }));
                 let of = |statement: Option<usize>| {
                     self.causes(source, first, all().filter(|line| statement.is_none_or(|own| own == *line)))
                 };

@@ -126,6 +126,14 @@ impl Reach {
         (!parts.is_empty()).then(|| parts.join("; "))
     }
 
+    /// A line about the removed code, if there is any. A check that refuses no recorded request is gone without a difference.
+    pub(crate) fn removals(&self) -> Option<String> {
+        let places = some(self.removed.iter().map(|one| format!("{}:{}", one.file, one.line)), RANGES_MAX[1]);
+        let why = "if that was a check, add a request that it refuses";
+        (!places.is_empty())
+            .then(|| format!("what the code was for that is removed at {}; {why}", places.join(", ")))
+    }
+
     /// Lists with their titles, each of `most` items at most.
     pub fn sections(&self, most: usize) -> Vec<(&'static str, Vec<String>)> {
         let mut unreached = some(self.unreached.iter().map(ToString::to_string), most);

@@ -18,6 +18,7 @@ const ROLLS_OUT: &str = "Can it roll out?";
 const ORDER: &str = "In which order?";
 const UNCHANGED: &str = "No service changes";
 const WARNING: &str = "Warning:";
+const NOT_JUDGED: &str = "Not judged:";
 const SKIPPED: &str = "Skipped:";
 /// The questions on which a "yes" for the upgrade itself rests.
 const OF_UPGRADE: [Kind; 5] = [Kind::Unapplied, Kind::Unmigrated, Kind::Upgraded, Kind::Install, Kind::Rest];
@@ -84,7 +85,7 @@ impl Summary {
             (label, _) => (label, answer.clone()),
         });
         let (warnings, answers): (Vec<_>, Vec<_>) =
-            all.partition(|(label, _)| [WARNING, SKIPPED, ACCEPTED, SPENT].contains(label));
+            all.partition(|(label, _)| [WARNING, NOT_JUDGED, SKIPPED, ACCEPTED, SPENT].contains(label));
         let worse = self.worse.iter().map(|tally| (Tally::QUESTION, tally.words()));
         answers
             .into_iter()
@@ -102,6 +103,7 @@ impl Summary {
     ) {
         let (fatal, mild): (Vec<_>, Vec<_>) =
             crate::finding::findings(failures).into_iter().partition(|finding| finding.severity.fails());
+        let doubts = || worse.iter().flat_map(|tally| &tally.doubts);
         let Some((_, first)) = self.answers.iter_mut().find(|(label, _)| label == ROLLS_OUT) else { return };
         if let Some(finding) = fatal.first().filter(|_| !first.starts_with("no.")) {
             *first = format!("no. {}", finding.headline);
@@ -110,6 +112,10 @@ impl Summary {
             self.scope.extend(reach.qualification());
             self.scope
                 .extend(worse.as_ref().is_some_and(Tally::is_open).then_some(Qualification::WithoutFaults));
+            self.scope.extend(doubts().next().map(|_| Qualification::NotJudged));
+            let doubts = doubts().map(|(why, question)| format!("if {question}: {why}"));
+            let lines = doubts.chain(reach.removals());
+            self.answers.extend(lines.map(|line| (NOT_JUDGED.to_owned(), sim::text::harmless(&line))));
         }
         self.answers.extend(mild.iter().map(|finding| (WARNING.to_owned(), finding.headline.clone())));
         self.reach = reach;

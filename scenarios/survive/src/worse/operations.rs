@@ -6,7 +6,7 @@ use catalogue::{Candidate as _, Id, Kind, WORSE};
 use invariants::outcomes::{FILES, Reason, accepting};
 use invariants::release::Release;
 use judge::change::{AcceptLines, Accepted, with_fingerprint};
-use judge::{Footprint, Study};
+use judge::{Footprint, Study, Syncs};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An answer is slower if it takes this many times as long, and over a second.
@@ -33,26 +33,29 @@ struct Loss {
     since: Option<Release>,
 }
 
+/// For each request of an operation, the syncs of its files by folder.
+type Files<'a> = &'a [BTreeMap<String, Syncs>];
+
 /// The first folder in which the `new` version leaves files unsynced in place of synced ones, or only their contents.
 /// A further file may be a cache.
-fn unsynced_folder([old, new]: [&Footprint; 2]) -> Option<&String> {
-    let total = |footprint: &Footprint, folder: &String, counts_contents: bool| {
-        let all = footprint.files.iter().filter_map(|folders| folders.get(folder));
+fn unsynced_folder([old, new]: [Files<'_>; 2]) -> Option<&String> {
+    let total = |files: Files<'_>, folder: &String, counts_contents: bool| {
+        let all = files.iter().filter_map(|folders| folders.get(folder));
         all.fold((0, 0), |(synced, unsynced), one| {
             let contents = if counts_contents { one.unnamed } else { 0 };
             (synced + one.synced + contents, unsynced + one.unsynced - contents)
         })
     };
     let has_lost = |folder: &String, counts_contents| {
-        let [before, now] = [old, new].map(|footprint| total(footprint, folder, counts_contents));
+        let [before, now] = [old, new].map(|files| total(files, folder, counts_contents));
         now.0 < before.0 && now.1 > before.1
     };
-    old.files.iter().flat_map(BTreeMap::keys).find(|folder| has_lost(folder, false) || has_lost(folder, true))
+    old.iter().flat_map(BTreeMap::keys).find(|folder| has_lost(folder, false) || has_lost(folder, true))
 }
 
 /// Whether one of its requests changes files, and syncs none of them.
-fn may_sync_nothing(footprint: &Footprint) -> bool {
-    footprint.files.iter().any(|folders| folders.values().all(|one| one.synced == 0))
+fn may_sync_nothing(files: Files<'_>) -> bool {
+    files.iter().any(|folders| folders.values().all(|one| one.synced == 0))
 }
 
 /// Whether the row that a write adds to `table` has a value of its request. Any other may be a session or a log.
@@ -178,9 +181,14 @@ impl Operations {
             if was_durable && (old.is_synced, new.is_synced) == (Some(true), Some(false)) {
                 ("its commit".to_owned(), true, None)
             } else {
-                // Beside any other store, the files may be a cache of that.
-                let fails = new.callees.len() == 1 && may_sync_nothing(new) && !may_sync_nothing(old);
-                (format!("its files in {}", unsynced_folder([old, new])?), fails, Some(Release::V0_11))
+                let kinds = [[&*old.files, &*new.files], [&*old.other_files, &*new.other_files]];
+                let (folder, [before, now]) =
+                    kinds.into_iter().find_map(|both| Some((unsynced_folder(both)?, both)))?;
+                // Beside any other store, or a file that is still synced, the files may be a cache of that.
+                let is_alone = new.callees.iter().all(|callee| callee == judge::DISK)
+                    && (new.files.is_empty() || may_sync_nothing(&new.files));
+                let fails = is_alone && may_sync_nothing(now) && !may_sync_nothing(before);
+                (format!("its files in {folder}"), fails, Some(Release::V0_11))
             };
         let headline = format!("{name} no longer syncs {what}, so a power loss can undo it");
         Some(Loss { kind: Kind::Unsynced, headline, fails, since })

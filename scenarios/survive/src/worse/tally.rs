@@ -3,6 +3,7 @@
 use crate::answer::Answer;
 use serde::{Deserialize, Serialize};
 use sim::text::counted;
+use std::collections::BTreeMap;
 
 /// Whether a change makes anything worse.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,6 +30,9 @@ pub struct Tally {
     pub asked: Vec<String>,
     /// The number of those that aren't wholly judged.
     pub not_judged: usize,
+    /// The new places that only the team can judge, in words, each with the first question that has shown it.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub doubts: BTreeMap<String, String>,
     /// The number of those whose harm the old version has too.
     pub known: usize,
     /// The number of those that have lost a part of their harm. Where none is left, the old version isn't asked.

@@ -9,7 +9,8 @@ use crate::explore::strikes::{AWAY, OUTAGE};
 use crate::explore::{Lab, Skip};
 use crate::requests::{self, Trace, vary};
 use crate::service::Clues;
-use crate::{stores, timeline};
+use crate::stores::{self, Snapshot};
+use crate::timeline;
 use decode::{HttpRequest, HttpResponse};
 use invariants::effects::Damage;
 use invariants::outcomes::{Harm, Lasting};
@@ -50,6 +51,30 @@ fn has_item(json: &Value, mark: &str, ids: &BTreeSet<String>) -> bool {
     let members = || json.as_object().into_iter().flat_map(|object| object.values());
     has_text(json, mark) && members().any(|member| ids.contains(member.to_string().trim_matches('"')))
         || members().chain(json.as_array().into_iter().flatten()).any(|inner| has_item(inner, mark, ids))
+}
+
+/// Each table beside `store` in which the lost entity has left one of the `reused` IDs, and the new one leaves it so, with a
+/// sentence about that. A set of IDs has no text by which a read could show a mix-up.
+fn kept_ids(
+    [start, restored, end]: [&Snapshot; 3],
+    store: &str,
+    reused: &BTreeSet<String>,
+) -> BTreeMap<String, String> {
+    let has_id = |text: &String| {
+        text.split(|sign: char| !sign.is_alphanumeric() && sign != '-').any(|word| reused.contains(word))
+    };
+    let is_kept = |(name, key): &(String, String)| {
+        let table = restored.get(name).filter(|table| table.role != store && table.caveat.is_none());
+        table
+            .and_then(|table| table.rows.get(key))
+            .is_some_and(|row| row.fields.iter().flat_map(|(_, value)| value).any(has_id))
+    };
+    let left = &stores::touched(start, restored) - &stores::touched(restored, end);
+    let doubt = |(name, _): (String, String)| {
+        let why = format!("{name} still has the ID of the lost entity, which a new one gets");
+        (name, why)
+    };
+    left.into_iter().filter(is_kept).map(doubt).collect()
 }
 
 impl Lab {
@@ -131,7 +156,7 @@ impl Ordinary<'_> {
         if let Some(mut server) = store.and_then(|store| self.lab.postgres(store)) {
             sequences = Some((ask(&mut server, SEQUENCES).await?, server));
         }
-        let lost = self.create().await?;
+        let (start, lost) = (self.snapshot().await?, self.create().await?);
         if let Some(store) = store {
             self.rewind(store).await?;
             if let Some((statement, server)) = &mut sequences {
@@ -151,6 +176,11 @@ impl Ordinary<'_> {
                     report.not_judged(
                         "a new entity gets the ID of the lost one, and no text tells them apart".to_owned(),
                     );
+                }
+                if let Some(store) = store {
+                    let kept =
+                        kept_ids([&start, &state, &self.snapshot().await?], store, &(&lost.ids & &new.ids));
+                    report.comparison.context.doubts.extend(kept);
                 }
                 self.mix_up(&lost, &new).await.map(|harm| self.watch.found(harm, Clues::default()))
             }
@@ -234,5 +264,19 @@ mod tests {
                 && has(json!([{"id": "1", "attributes": {"title": "OLD"}}]))
         );
         assert!(!has(json!({"page": 1, "items": [{"id": 1, "title": "new"}], "recent": ["old"]})));
+    }
+
+    #[test]
+    fn a_reused_id_is_doubtful_where_the_lost_entity_has_left_it_and_the_new_one_changes_nothing() {
+        let doubts = |left: &str, end: &str| {
+            let [start, left, end] =
+                [&[][..], &[left], &[end]].map(|rows| stores::tests::table("cache.seen", rows));
+            kept_ids([&start, &left, &end], "db", &["7".to_owned()].into()).len()
+        };
+        assert_eq!(doubts("members=3,7", "members=3,7"), 1);
+        assert_eq!(
+            [doubts("members=3,17", "members=3,17"), doubts("id=7 title=old", "id=7 title=new")],
+            [0, 0]
+        );
     }
 }

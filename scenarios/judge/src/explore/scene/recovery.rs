@@ -10,7 +10,7 @@ use std::time::Duration;
 type Values = BTreeMap<(String, String), Vec<String>>;
 
 impl Scene<'_> {
-    /// Whether its first actor has, `within` that time.
+    /// Whether its first actor has, `within` that time. Values that keep changing since the fault become doubts.
     pub(in crate::explore) async fn recovers(
         &mut self,
         within: Duration,
@@ -22,6 +22,14 @@ impl Scene<'_> {
             let comparison = compared(self, &outcome);
             let values = changed_values(&comparison);
             let is_drift = earlier.as_ref().zip(values.as_ref()).is_some_and(|(old, new)| drifts(old, new));
+            self.doubts.extend(values.iter().flat_map(Values::keys).filter(|_| is_drift).map(
+                |(part, path)| {
+                    let why = format!(
+                        "since the fault, {path} in {part} has other values, which each request changes again"
+                    );
+                    (part.clone(), why)
+                },
+            ));
             earlier = earlier.take().or(values);
             (is_drift || is_right(&comparison)).then_some(()).ok_or(())
         };

@@ -34,6 +34,7 @@ impl Scene<'_> {
                 }
                 self.drain().await?;
             }
+            self.has_server_error = requests::answer(response.as_ref()).is_server_error();
             if position == 0 && !order.defers_jobs {
                 self.check(actor, response.as_ref())?;
                 self.usual.paths[actor] = application.path(sent, answered);
@@ -78,11 +79,31 @@ impl Scene<'_> {
     }
 
     /// Adds a repeat to the reference of `order`. One that `lasts` is slow, and is read only after that time.
+    ///
+    /// A request that has lost a race may keep its transaction open, and a restore under that breaks the next requests. That must
+    /// not make the race look like one that can't be tried, so the programs restart then.
     pub(in crate::explore) async fn record_reference(
         &mut self,
         order: &Order,
         lasts: Option<Duration>,
     ) -> Result<(), Skip> {
+        let has_worked = self.reference(order).is_some();
+        let mut result = self.repeat(order, lasts).await;
+        let is_broken = matches!(result, Err(Skip::NotApplicable(_) | Skip::NeedsFreshRun(_)))
+            && (has_worked || self.has_server_error);
+        if is_broken && self.exact.is_none() && self.lab.has_loser.take() {
+            self.restart(self.lab.callers()).await?;
+            result = self.repeat(order, lasts).await;
+        }
+        match result {
+            Err(Skip::NotApplicable(_)) if has_worked => {
+                Err(Skip::NeedsFreshRun(elsewhere("it no longer works")))
+            }
+            result => result,
+        }
+    }
+
+    async fn repeat(&mut self, order: &Order, lasts: Option<Duration>) -> Result<(), Skip> {
         let known = self.references.iter().position(|(other, ..)| other == order);
         if self.exact.is_none() {
             sleep(known.map_or(Duration::ZERO, |at| (self.references[at].2 + APART).saturating_sub(now())))

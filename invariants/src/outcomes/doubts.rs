@@ -1,0 +1,80 @@
+//! The places where only a guess makes an outcome mild or right. A bug looks just the same there, so they are not judged.
+
+use super::evidence::are_other_words;
+use super::mask::VOLATILE;
+use super::oracle::ANSWERS;
+use super::{Change, Comparison, Difference, Disturbance, Mismatch, Outcome, Part, Reason, Value, accepting};
+use crate::damage::Damage;
+
+impl Comparison {
+    /// The doubts about an outcome with these `differences`, of which none fails.
+    pub(super) fn doubts(&self, differences: &[Difference]) -> Vec<Difference> {
+        let of_rows = differences.iter().filter_map(|one| {
+            let (part, why) = (one.part.as_ref()?, self.may_be_harmful(one)?);
+            self.doubt(one.damage, part.name(), &format!("{} gets {why}", part.name()))
+        });
+        let of_steps =
+            self.context.doubts.iter().filter_map(|(part, why)| self.doubt(Damage::OtherValues, part, why));
+        let why = "both requests succeed, though the second is refused one after the other, so a token or a download may be used twice";
+        let of_answers = self.serves_twice().then(|| self.doubt(Damage::Race, ANSWERS, why)).flatten();
+        of_rows.chain(of_steps).chain(of_answers).collect()
+    }
+
+    /// A doubt about `part`, unless the team has accepted that `damage` there.
+    pub(super) fn doubt(&self, damage: Damage, part: &str, why: &str) -> Option<Difference> {
+        let accept = accepting(damage.word(), part, &self.operation);
+        let sentence = format!("{why}; if that is fine, add to the rules file: {accept}");
+        (!self.is_accepted(damage, part))
+            .then(|| Difference { accept, ..Difference::new(damage, Reason::Unseen, sentence) })
+    }
+
+    /// What a further row may be, if the table has taken it for a log's or an attempt's.
+    fn may_be_harmful(&self, one: &Difference) -> Option<&'static str> {
+        let part = one.part.as_ref().filter(|part| part.is_lasting() && !part.has_files())?;
+        match (&self.disturbance, one.reason, one.kind) {
+            _ if one.row.is_some() || self.queues.contains(part.name()) => None,
+            (Disturbance::Race, Reason::Bookkeeping, Mismatch::Extra | Mismatch::Doubled) => {
+                Some("a further row in a race, which is harmless in a log, but not in a ledger")
+            }
+            (Disturbance::Fault { .. }, Reason::Trace, Mismatch::Extra) => self
+                .is_second_row(part, &one.values)
+                .then_some("a second row with other values, and no word in it marks a failed attempt"),
+            _ => None,
+        }
+    }
+
+    /// Whether `part` gets more rows than from the request alone, and the one with these `values` has only the usual words.
+    fn is_second_row(&self, part: &Part, values: &[Value]) -> bool {
+        let rows = |outcome: &Outcome| {
+            let added = outcome.entries.iter().filter(|one| one.part == *part && one.change == Change::Added);
+            Vec::from_iter(added.cloned())
+        };
+        let usual = Vec::from_iter(self.trial.references.iter().flat_map(|one| &one.repeats).map(rows));
+        let is_usual = |value: &Value| {
+            let fields = usual.iter().flatten().flat_map(|row| &row.fields);
+            let mut known = fields.filter(|(path, _)| *path == value.path).flat_map(|(_, known)| known);
+            let found = value.found.as_deref().filter(|found| *found != VOLATILE);
+            found.is_none_or(|found| known.any(|known| !are_other_words(known, found)))
+        };
+        let retry = match &self.disturbance {
+            Disturbance::Fault { retry: Some(retry), .. } => retry,
+            _ => &self.trial,
+        };
+        let most = usual.iter().map(Vec::len).max().unwrap_or(0);
+        most > 0 && rows(&retry.observed).len() > most && values.iter().all(is_usual)
+    }
+
+    /// Whether an operation succeeds twice in a race, and in no serial order. HTTP allows that for a `PUT` or a `DELETE`.
+    fn serves_twice(&self) -> bool {
+        let is_idempotent = self.setup.requests.iter().any(|one| ["PUT", "DELETE"].contains(&&*one.method));
+        let is_refused =
+            |repeat: &Outcome| repeat.answers.iter().flatten().any(|one| one.status >= Some(400));
+        let mut repeats = self.trial.references.iter().flat_map(|one| &one.repeats);
+        self.disturbance == Disturbance::Race
+            && self.context.operations.len() < 2
+            && !is_idempotent
+            && (0..2).all(|request| self.trial.is_success(request))
+            && repeats.any(is_refused)
+            && !self.trial.references.iter().any(|one| self.trial.fits(one))
+    }
+}
