@@ -26,7 +26,6 @@ fn restarted_twice(second: &str) -> String {
     format!(
         r#"
 duration = "8s"
-drain = "15s"
 workload = {{ client = "redis", rate = "2/s" }}
 fault = [
   {{ at = "1s", for = "100ms", inject.crash = {{ nodes = ["db-3"] }} }},
@@ -113,7 +112,7 @@ fn the_drain_can_count_from_the_last_retransmission() {
             r#"duration = "31s"
 drain = "5s"
 network.drain-after-retransmissions = true
-fault = [{{ at = "1s", for = "30s", inject.cut = {{ from = ["a-1"], to = ["b-1"] }} }}]
+fault = [{{ at = "1s", for = "30s", inject.cut = {{ from = "role=a", to = "role=b" }} }}]
 [nodes.a]
 once = true
 run = ["python3", "-I", "-S", "-c", "import socket, time; link = socket.create_server(('', 80)).accept(); time.sleep(999)"]
