@@ -24,10 +24,10 @@ mod health;
 pub mod images;
 // The only module that imports the judge.
 #[cfg(not(live))]
+mod jobs;
+#[cfg(not(live))]
 #[cfg_attr(hogwash_lean, path = "lean/judging.rs")]
 mod judging;
-#[cfg(not(live))]
-mod jobs;
 #[cfg(not(live))]
 mod keys;
 #[cfg(not(live))]
