@@ -1,4 +1,4 @@
-//! A store whose values survive a power loss in a `static`. This test program also serves as its command line.
+//! A store whose values survive a power loss in a `static`, and that finds a real run's log. This test program also serves as its command line.
 #![cfg_attr(
     all(target_os = "linux", target_env = "gnu", not(live)),
     expect(clippy::disallowed_methods, clippy::unwrap_used, reason = "a test that starts itself")
@@ -64,6 +64,10 @@ mod store {
 
         fn boot(&self, _: Process) -> Task {
             Box::pin(async {
+                // As a store does that continues its log in a new file.
+                if std::fs::read("old/1.log").is_ok() {
+                    std::fs::write("old/2.log", "new").unwrap();
+                }
                 let listener = TcpListener::bind(11211).await.unwrap();
                 loop {
                     sim::task::spawn(answer(listener.accept().await.unwrap().0));
@@ -84,18 +88,21 @@ mod store {
         let folder = tempfile::tempdir().unwrap();
         std::fs::write(folder.path().join("steady.toml"), STEADY).unwrap();
         std::fs::write(folder.path().join("loss.toml"), [STEADY, LOSS].concat()).unwrap();
+        std::fs::create_dir(folder.path().join("old")).unwrap();
+        std::fs::write(folder.path().join("old/1.log"), "of a real run").unwrap();
         for (allowed, arguments, code, words) in [
+            ("", "run steady.toml", 0, "old/1.log`, and changes its own copy of that folder"),
             ("", "run steady.toml --strict", 0, "HELD"),
             (
                 "",
                 "run loss.toml --strict",
-                5,
+                4,
                 "store: data may have outlived a crash in `statics::store::VALUES`",
             ),
             ("", "report latest --check", 0, "undecided"),
             ("", "fuzz loss.toml --seeds 1", 4, "1 undecided"),
             ("", "run loss.toml --check-determinism", 3, "these have changed: `statics::store::VALUES`"),
-            ("statics::store::VAL", "run loss.toml", 0, "UNDECIDED"),
+            ("statics::store::VAL", "run loss.toml", 4, "UNDECIDED"),
             ("statics::store::VALUES", "run loss.toml --strict", 0, "HELD"),
             ("statics::store", "run loss.toml --strict", 0, "HELD"),
         ] {

@@ -64,7 +64,10 @@ impl Log {
 
 /// Parses `source`. Logs syntax errors and returns what could be read.
 pub fn parse<'a>(source: &'a str, log: &Log) -> Spanned<DeTable<'a>> {
-    let (table, errors) = DeTable::parse_recoverable(source);
+    let (mut table, errors) = DeTable::parse_recoverable(source);
+    if source.contains("\r\n") {
+        table.get_mut().iter_mut().for_each(|(_, value)| unify_line_ends(value, source));
+    }
     // Further errors in a line usually come from the parser's recovery.
     let mut lines = BTreeSet::new();
     for error in errors.iter().take(SYNTAX_ERRORS_READ) {
@@ -76,6 +79,21 @@ pub fn parse<'a>(source: &'a str, log: &Log) -> Spanned<DeTable<'a>> {
         log.push(Diagnostic::new(span, "this is not TOML", error.message().to_owned()));
     }
     table
+}
+
+/// Gives texts of several lines the line ends of Unix, which TOML leaves to the reader. An escaped `\r` stays.
+fn unify_line_ends(value: &mut Spanned<DeValue<'_>>, source: &str) {
+    let written = source.get(value.span()).unwrap_or_default();
+    match value.get_mut() {
+        DeValue::Table(table) => table.iter_mut().for_each(|(_, value)| unify_line_ends(value, source)),
+        DeValue::Array(items) => items.iter_mut().for_each(|item| unify_line_ends(item, source)),
+        DeValue::String(text) if written.contains("\r\n") => {
+            if let Ok(toml::Value::String(unified)) = written.replace("\r\n", "\n").parse() {
+                *text = unified.into();
+            }
+        }
+        _ => {}
+    }
 }
 
 /// A table of a file.

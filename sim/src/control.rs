@@ -256,8 +256,8 @@ pub fn lose_unsynced(node: NodeIndex) {
     lose(node, Appends::Usual);
 }
 
-/// The same on a file system that may store a file's length before its data: unsynced appends come back as zeros. Returns the
-/// number of lost bytes.
+/// The same at the worst moment: unsynced appends come back as zeros, as far as the node's file system stores a file's length
+/// before its data. Returns the number of lost bytes.
 pub fn zero_unsynced(node: NodeIndex) -> u64 {
     lose(node, Appends::Zeroed)
 }

@@ -14,6 +14,7 @@ pub(crate) mod faults;
 pub mod forked;
 pub mod fs;
 pub(crate) mod guest;
+mod host_data;
 pub mod inspect;
 pub(crate) mod kernel;
 mod libc_calls;

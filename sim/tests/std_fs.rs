@@ -208,6 +208,27 @@ fn a_power_loss_can_meet_a_sync_in_flight_and_the_process_says_nothing_more() {
 }
 
 #[test]
+fn ext4_leaves_zeros_after_an_append_and_nothing_of_a_file_that_was_created_again() {
+    let events = run_with(7, vec![fault(9 * SECOND, 10 * SECOND, Inject::PowerLoss(server()))], |start| {
+        if start > 1 {
+            return note(format!("{:?}", ["/log", "/state"].map(|path| fs::read(path).unwrap())));
+        }
+        sim::fs::format(sim::fs::FileSystem::Ext4);
+        let [mut log, _] = ["/log", "/state"].map(|path| {
+            let mut file = File::create(path).unwrap();
+            file.write_all(&[1]).and_then(|()| file.sync_all()).unwrap();
+            file
+        });
+        log.write_all(&[2, 2]).unwrap();
+        let mut state = File::create("/state").unwrap();
+        state.write_all(&[2, 2]).unwrap();
+        // It stays open.
+        std::mem::forget(state);
+    });
+    assert_eq!(notes(&events), ["[[1, 0, 0], []]"]);
+}
+
+#[test]
 fn faults_of_the_disk_apply() {
     let write = |_| {
         let begun = Instant::now();

@@ -46,7 +46,6 @@ impl Harm {
     pub(super) fn reason(&self, cause: &Lasting) -> Reason {
         match (cause, self.damage) {
             (Lasting::FirstStart(_), _) => Reason::BeforeUse,
-            (Lasting::Zeros(_), _) => Reason::OtherFileSystem,
             _ if self.has_expired => Reason::Repaired,
             (Lasting::Start(_) | Lasting::Fault, Damage::Lost) => Reason::LostOldData,
             (_, Damage::Crash | Damage::Spin | Damage::NoStart) => Reason::ProgramDown,

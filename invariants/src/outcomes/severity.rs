@@ -89,7 +89,7 @@ pub enum Reason {
     Bookkeeping,
     /// Requests fail only while a callee is slow, and many wait for it.
     OnlyAtPeak,
-    /// Only some file systems leave that after a power loss.
+    /// What releases up to 0.10.0 stored for a store that refuses zeros after a power loss.
     OtherFileSystem,
     /// An installation fails, on which no user depends yet.
     BeforeUse,

@@ -446,6 +446,7 @@ fn show_marks(program: &Program, summary: &Summary, required: bool) {
 pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finished: &Finished) -> Exit {
     let blind = how.all_marks && !never_reached(program, summary).is_empty();
     let unreadable = !how.started.unreadable.is_empty();
+    let is_doubted = summary.undecided > 0 && summary.marks.contains_key(scenarios::statics::MARK);
     let capped: u64 = how.sweeps.iter().map(Swept::capped).sum();
     if summary.interrupted {
         Exit::Interrupted
@@ -462,7 +463,7 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
         Exit::Violation
     } else if summary.lost > 0 || finished.unwritten {
         Exit::Usage
-    } else if summary.without_fault == summary.runs || summary.nothing_served > 0 || summary.errors > capped {
+    } else if summary.without_fault == summary.runs || is_doubted || summary.nothing_served > 0 || summary.errors > capped {
         Exit::NothingRan
     } else if how.is_strict && finished.is_weak {
         Exit::Undecided

@@ -192,8 +192,10 @@ pub(crate) fn finished(report: &RunReport) -> Value {
 pub(crate) fn exit(report: &RunReport, happened: &Happened, strict: bool) -> Exit {
     let is_idle =
         !happened.never(&report.plan).is_empty() || !happened.without_effect(&report.plan).is_empty();
+    let is_doubted = report.coverage.marks.contains_key(scenarios::statics::MARK)
+        && report.laws.iter().any(|law| law.finding.verdict == Verdict::Undecided);
     match exit_of(&report.laws, strict) {
-        Exit::Success | Exit::Undecided if report.is_error => Exit::NothingRan,
+        Exit::Success | Exit::Undecided if report.is_error || is_doubted => Exit::NothingRan,
         Exit::Success if report.unstored.is_some() => Exit::Usage,
         Exit::Success if strict && is_idle => Exit::Undecided,
         exit => exit,

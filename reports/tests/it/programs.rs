@@ -44,6 +44,22 @@ fn a_run_of_programs_is_replayed_and_compared_as_any_other() {
 }
 
 #[test]
+fn a_node_that_changes_the_hosts_data_is_named() {
+    needs_programs!();
+    let folder = tempfile::tempdir().unwrap();
+    let log = folder.path().canonicalize().unwrap().join("log");
+    std::fs::write(&log, "of a real run").unwrap();
+    for (command, is_named) in [("echo more >>", true), ("cat", false), ("echo anew >", false)] {
+        let run = format!("sh -c '{command} {}; sleep 9'", log.display());
+        let scenario = format!("name = 'x'\nduration = '1s'\nnodes.box.run = \"{run}\"");
+        std::fs::write(folder.path().join("x.toml"), scenario).unwrap();
+        let warnings = text(&hogwash(folder.path(), &["run", "x.toml"]).stderr);
+        let words = format!("box-1 finds the host's file `{}`", log.display());
+        assert_eq!(warnings.contains(&words), is_named, "{command}: {warnings}");
+    }
+}
+
+#[test]
 fn what_is_not_modelled_stands_once_in_the_summary() {
     needs_programs!();
     let folder = tempfile::tempdir().unwrap();

@@ -40,6 +40,21 @@ fn a_command_is_all_that_a_role_needs() {
 }
 
 #[test]
+fn the_line_ends_of_windows_change_no_command_and_an_escaped_one_stays() {
+    let with = r#"run = """server --port 1
+  --quiet""", env = { END = "\r\n" }"#;
+    let variant = "[[variant]]\nname = 'other'\nset.'redis.run' = '''\nother\n  --loud'''\n";
+    let source = REDIS.replace(r#"run = "redis-server --appendonly yes --appendfsync no""#, with) + variant;
+    for variant in [None, Some("other")] {
+        let [unix, windows] = [source.clone(), source.replace('\n', "\r\n")].map(|source| {
+            planner::plan(&read(&source).unwrap(), &hosting(), variant, 0, &[]).unwrap().settings
+        });
+        assert_eq!(windows, unix);
+        assert!(windows["redis.run"].contains('\n') && windows["redis.env"].contains("\r\n"), "{windows:?}");
+    }
+}
+
+#[test]
 fn a_variant_and_a_flag_change_a_command() {
     let variant = r#"
 [[variant]]

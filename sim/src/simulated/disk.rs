@@ -26,10 +26,11 @@ pub(crate) use loss::reach_ns;
 pub use loss::{LostFile, PowerLoss};
 
 use crate::files::Metadata;
+use crate::history::Down;
 use crate::plan::DiskPlan;
 use crate::rng::Stream;
 use bytes::Bytes;
-use content::{Content, Snapshot, length_of};
+use content::{Content, length_of};
 use device::Device;
 use effects::{DiskEffects, failure};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -72,7 +73,7 @@ pub(crate) struct Handle(u64);
 pub(crate) enum Appends {
     /// What the disk's file system does.
     Usual,
-    /// The new length has reached the medium, and the data hasn't.
+    /// The same, at the worst moment: lengths are as far ahead of their data as the file system lets them be.
     Zeroed,
 }
 
@@ -98,11 +99,11 @@ pub(crate) struct Disk {
     /// Whether synced data was damaged since the last check.
     damaged: bool,
     file_system: FileSystem,
-    /// Files whose data is being written to the medium, what the next commit makes durable, and since when.
-    written: Vec<(Inode, Snapshot, u64)>,
-    /// The files that were cut short since the last commit.
-    cuts: Vec<journal::Cut>,
-    /// When the oldest of `written` and `cuts` began.
+    /// Files whose data is being written to the medium.
+    written: Vec<journal::Written>,
+    /// The lengths that the journal has got since the last commit.
+    resized: Vec<journal::Resized>,
+    /// When the oldest of `written` and `resized` began.
     written_since_ns: Option<u64>,
     /// Where the content differs from what was written, for a page cache elsewhere; `None` without one.
     altered: Option<Vec<(Inode, std::ops::Range<u64>)>>,
@@ -133,7 +134,7 @@ impl Disk {
             damaged: false,
             file_system: FileSystem::Posix,
             written: Vec::new(),
-            cuts: Vec::new(),
+            resized: Vec::new(),
             written_since_ns: None,
             altered: None,
             hidden: BTreeSet::new(),
@@ -148,34 +149,30 @@ impl Disk {
         }
     }
 
-    /// The process ended: closes its files and cancels its syncs. Its writes remain.
-    pub(crate) fn process_ended(&mut self, now_ns: u64) {
+    /// The process ended: closes its files. Its writes remain. Linux completes its syncs, which POSIX doesn't promise.
+    pub(crate) fn process_ended(&mut self, cause: Down, now_ns: u64) {
         self.end_syncs(now_ns);
-        for (_, target) in std::mem::take(&mut self.syncs) {
-            if let Target::File(file, snapshot, ..) = target
-                && let Some(content) = self.tree.content(file)
-            {
-                content.cancel_sync(&snapshot);
-            }
+        if !self.file_system.has_journal() {
+            self.cancel_syncs(|_, _| true);
         }
-        std::mem::take(&mut self.handles).into_values().for_each(|file| self.tree.release(file));
-        self.account();
+        if cause == Down::PowerLoss {
+            // No close starts a write any more.
+            self.tree.contents().for_each(|content| content.was_truncated = false);
+        }
+        while let Some((handle, _)) = self.handles.first_key_value() {
+            self.close(*handle, now_ns);
+        }
     }
 
-    /// Applies a power loss; returns the number of bytes lost or torn, and their files.
+    /// Applies a power loss; returns the number of bytes lost, and their files.
     pub(crate) fn power_loss(&mut self, now_ns: u64, appends: Appends) -> (u64, Vec<LostFile>) {
         self.write_back(now_ns);
-        for (_, target) in std::mem::take(&mut self.syncs) {
-            if let Target::File(file, ..) = target
-                && let Some(content) = self.tree.content(file)
-            {
-                content.is_written = true;
-            }
+        self.process_ended(Down::PowerLoss, now_ns);
+        match appends {
+            Appends::Zeroed if self.file_system.has_journal() => self.commit(self.tree.last_change()),
+            _ => self.interrupt_syncs(now_ns),
         }
-        self.process_ended(now_ns);
-        self.written.clear();
-        self.cuts.clear();
-        self.written_since_ns = None;
+        self.clear_journal();
         self.cycle += 1;
         self.device.clear();
         let at_risk = loss::AtRisk::of(&mut self.tree);
@@ -187,6 +184,7 @@ impl Disk {
         }
         for (file, content) in self.tree.files() {
             if content.unsynced_since_ns.take().is_none() {
+                content.forget_writes();
                 continue;
             }
             content.write_failed = false;
@@ -233,9 +231,7 @@ impl Disk {
         self.tree = Tree::new(self.plan.sector_bytes, self.file_system);
         self.used_bytes = 0;
         self.hidden.clear();
-        self.written.clear();
-        self.cuts.clear();
-        self.written_since_ns = None;
+        self.clear_journal();
         self.device.clear();
         self.cycle += 1;
     }
@@ -297,17 +293,17 @@ impl Disk {
             let creates = how.create && error.kind() == io::ErrorKind::NotFound;
             if creates { self.tree.create_file(path, now_ns) } else { Err(error) }
         });
-        let changes_names = self.tree.last_change() != names || how.truncate;
+        let is_new = self.tree.last_change() != names;
         let result = opened.map(|file| {
-            if how.truncate {
-                self.change(file, now_ns, |content, rng| content.set_length(0, rng));
+            if how.truncate && !is_new {
+                self.resize(file, 0, now_ns);
             }
             self.tree.hold(file);
             self.last_handle += 1;
             self.handles.insert(Handle(self.last_handle), file);
             Handle(self.last_handle)
         });
-        if changes_names { self.journalled(result, now_ns) } else { from_cache(result, now_ns, 0) }
+        if is_new || how.truncate { self.journalled(result, now_ns) } else { from_cache(result, now_ns, 0) }
     }
 
     /// Number of open files of the process.
@@ -316,9 +312,9 @@ impl Disk {
     }
 
     /// Closes a file. Files of an ended process are closed already.
-    pub(crate) fn close(&mut self, handle: Handle) {
+    pub(crate) fn close(&mut self, handle: Handle, now_ns: u64) {
         if let Some(file) = self.handles.remove(&handle) {
-            self.write_replaced(file);
+            self.write_truncated(file, now_ns);
             self.tree.release(file);
             self.account();
         }
@@ -397,8 +393,9 @@ impl Disk {
     ) -> io::Result<()> {
         let growth_bytes = self.open_content(file).growth(offset, length);
         self.find_room(growth_bytes)?;
-        let cycle = self.cycle;
+        let (cycle, old_bytes) = (self.cycle, self.open_content(file).length());
         self.change(file, now_ns, |content, rng| content.write(offset, pieces, cycle, rng));
+        self.journal(file, now_ns, |content| content.journal_write(old_bytes, offset));
         Ok(())
     }
 
@@ -417,12 +414,16 @@ impl Disk {
     pub(crate) fn set_length(&mut self, handle: Handle, length: u64, now_ns: u64) -> Timed<()> {
         let result = self.file(handle).and_then(|file| {
             check_end(length)?;
-            let old_bytes = self.open_content(file).length();
-            self.change(file, now_ns, |content, rng| content.set_length(length, rng));
-            self.journal_cut(file, old_bytes, now_ns);
+            self.resize(file, length, now_ns);
             Ok(())
         });
         self.journalled(result, now_ns)
+    }
+
+    fn resize(&mut self, file: Inode, length: u64, now_ns: u64) {
+        let old_bytes = self.open_content(file).length();
+        self.change(file, now_ns, |content, rng| content.set_length(length, rng));
+        self.journal(file, now_ns, |content| content.journal_resize(old_bytes));
     }
 
     pub(crate) fn create_directories(&mut self, path: &str, now_ns: u64) -> Timed<()> {
@@ -433,8 +434,11 @@ impl Disk {
     pub(crate) fn rename(&mut self, from: &str, to: &str, now_ns: u64) -> Timed<()> {
         let replaces = self.file_system.flushes_replacements() && self.tree.file(to).is_ok();
         let renamed = self.effects.check(now_ns).and_then(|()| self.tree.rename(from, to, now_ns));
-        if replaces && let Ok(moved) = self.tree.file(to) {
-            self.start_write(moved, now_ns);
+        if replaces
+            && renamed.is_ok()
+            && let Ok(moved) = self.tree.file(to)
+        {
+            self.write_replacement(moved, now_ns);
         }
         self.journalled(renamed, now_ns)
     }

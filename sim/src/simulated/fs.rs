@@ -156,7 +156,7 @@ impl File {
 
 impl Drop for File {
     fn drop(&mut self) {
-        kernel::try_with(|kernel| kernel.node(self.node).disk.close(self.handle));
+        kernel::try_with(|kernel| kernel.close_file(self.node, self.handle));
     }
 }
 

@@ -7,6 +7,7 @@ use super::event_queue::{EventQueue, QueuedEvent};
 use super::executor;
 use super::faults::commands::Commands;
 use super::faults::{self, Armed};
+use super::host_data::HostData;
 use super::names::Names;
 use super::net::{self, Network};
 use super::open_world::Opening;
@@ -107,6 +108,7 @@ pub(crate) struct Node {
     /// Whether it is a [`guest`], and the true time at which its last blocking call ends.
     pub(crate) is_guest: bool,
     pub(crate) ahead_ns: u64,
+    pub(super) host_data: HostData,
 }
 
 impl Kernel {
@@ -133,7 +135,7 @@ impl Kernel {
         }
     }
 
-    /// Applies a power loss to the disk of `node`; returns the number of bytes lost or torn.
+    /// Applies a power loss to the disk of `node`; returns the number of bytes lost.
     pub(crate) fn lose_unsynced(&mut self, node: NodeIndex, appends: super::disk::Appends) -> u64 {
         const KEPT_MOST: usize = 256;
         let at_ns = self.event_queue.now_ns();
@@ -146,6 +148,13 @@ impl Kernel {
             self.power_losses.push(super::disk::PowerLoss { at_ns, node, files });
         }
         bytes
+    }
+
+    /// Closes a file of `node`.
+    pub(crate) fn close_file(&mut self, node: NodeIndex, handle: super::disk::Handle) {
+        let now_ns = self.event_queue.now_ns();
+        let machine = self.node(node);
+        machine.disk.close(handle, machine.time_ns(now_ns));
     }
 
     /// Makes all that has been written durable.
@@ -237,6 +246,7 @@ impl Node {
             stalls: Vec::new(),
             is_guest: false,
             ahead_ns: 0,
+            host_data: HostData::default(),
             plan: plan.clone(),
         }
     }
@@ -370,7 +380,7 @@ pub(crate) fn halt(node: NodeIndex, cause: Down) -> bool {
         machine.memory_used_bytes = 0;
         machine.stop_wakers.clear();
         machine.cpu.clear(now_ns);
-        machine.disk.process_ended(now_ns);
+        machine.disk.process_ended(cause, now_ns);
         if std::mem::take(&mut machine.ahead_ns) > now_ns {
             kernel.net.send_from(node, now_ns);
         }

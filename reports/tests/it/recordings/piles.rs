@@ -154,8 +154,10 @@ fn a_path_that_ends_the_server_is_found_with_reads_alone_and_with_pages() {
 fn redis_refuses_a_log_that_ends_in_zeros_and_postgres_starts() {
     needs_programs!();
     let arguments = [survive(&["as zeros"]), vec!["-v"]].concat();
-    let words = ["counts no longer starts  [low", "data=writeback", "survived (1)"];
-    run(&system(POOLS), &[], &arguments, 0, &words);
+    let words = ["counts no longer starts  [high, fails]", "ext4 leaves such zeros", "survived (1)"];
+    run(&system(POOLS), &[], &arguments, 1, &words);
+    let on_xfs = [&arguments[..], &["--set", "counts.filesystem=xfs"]].concat();
+    run(&system(POOLS), &[], &on_xfs, 0, &["survived (2)"]);
 }
 
 #[test]

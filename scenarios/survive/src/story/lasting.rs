@@ -170,7 +170,7 @@ pub(super) fn story(comparison: &Comparison, verdict: &Verdict, trail: &Trail, q
         (Some(Lasting::Backup(_)), Damage::ReusedId | Damage::ReusedKey) => fixes::general(verdict.damage),
         (Some(Lasting::Backup(_)), _) => "let a job, a cache entry or a file do without its row",
         (Some(Lasting::Zeros(_)), _) => {
-            "let the start cut off a damaged end of its log, or keep its data on a file system that writes data before lengths"
+            "let the start cut off a damaged end of its log, let the store sync each write, or keep its data on XFS"
         }
         (Some(Lasting::Repeats), Damage::Crash | Damage::Spin) => {
             "catch the errors of a request whose connection is closed"

@@ -127,7 +127,9 @@ pub const FUTEX_FLAGS: u64 = 128 | 256;
 
 pub const PROT_EXEC: u64 = 4;
 pub const MAP_PRIVATE: u64 = 2;
+pub const MAP_FIXED: u64 = 0x10;
 pub const MAP_ANONYMOUS: u64 = 0x20;
+pub const MADV_DONTNEED: u64 = 4;
 pub const MAP_SHARED_FIXED_NOREPLACE: u64 = 0x01 | 0x10_0000;
 pub const MAP_PRIVATE_ANONYMOUS: u64 = 0x22;
 pub const FUTEX_PRIVATE: u64 = 128;

@@ -8,8 +8,9 @@ use core::sync::atomic::AtomicU32;
 /// The signals with which hosts end their jobs, one bit each: HUP, INT, QUIT, KILL, USR1, USR2, ALRM, TERM, XCPU and PWR.
 pub const ENDING_SIGNALS: u64 = 0b111 | 1 << 8 | 1 << 9 | 1 << 11 | 1 << 13 | 1 << 14 | 1 << 23 | 1 << 29;
 
-/// The page's address in each process: far from what loaders, heaps and language runtimes use.
-pub const PAGE_AT: usize = 0x2000_0000_0000;
+/// The page's address in each process: far from what loaders, heaps and language runtimes use. It is just below that of
+/// programs, since sanitizers and Go's race detector take most other addresses for their shadow memory.
+pub const PAGE_AT: usize = 0x5500_0000_0000;
 /// The page's descriptor in each process, which the program can't close.
 pub const PAGE_FD: i32 = 1000;
 
@@ -336,7 +337,7 @@ pub struct Page {
     pub lap_ns: u64,
     /// Number of threads that wait for a futex; if there are none, a wake needs no hand-over.
     pub sleepers: u32,
-    /// Set by a thread that has enlarged a mapping, before it hands over. The world clears it if the node has enough memory.
+    /// Set by a thread that has enlarged a mapping or is about to free memory, before it hands over. The world clears it if the node has enough memory.
     pub may_lack_memory: u32,
     /// Directories below `/` that the world simulates, by [`answered_bit`]; the machine answers reads in all
     /// others.

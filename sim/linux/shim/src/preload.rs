@@ -67,6 +67,8 @@ struct Own {
     /// Memory allocated since the last report to the world, and the end of the heap.
     grown: u64,
     heap_end: u64,
+    /// Memory given back since the world last checked the total for that reason.
+    freed: u64,
 }
 
 // Not in anonymous memory, which a child of `vfork` passes back to its parent.
@@ -88,10 +90,13 @@ static mut OWN: Own = Own {
     promised: posting::Promised::NOTHING,
     grown: 0,
     heap_end: 0,
+    freed: 0,
 };
 
 /// Memory that a process can allocate before the world checks it.
 const GROWTH: u64 = 16 << 20;
+/// Memory that a process can give back before the world checks it, and so how much of a peak can go unseen.
+const DECLINE: u64 = 4 << 20;
 
 fn own() -> *mut Own {
     &raw mut OWN
@@ -132,6 +137,7 @@ unsafe fn call(number: i64, a: [u64; 6]) -> isize {
 #[unsafe(no_mangle)]
 unsafe extern "C" fn answer(number: i64, a: *const [u64; 6]) -> isize {
     unsafe {
+        check_peak(number, &*a);
         let (own, a) = (&mut *own(), *a);
         match number {
             call::clock_gettime => time::clock_gettime(a[0], a[1] as *mut Time),
@@ -277,20 +283,46 @@ unsafe fn take_memory(number: i64, a: [u64; 6]) -> isize {
 /// Resizes a mapping on the machine, as `realloc` does with a large buffer, and lets the world check the total as it grows.
 unsafe fn resize_memory(a: [u64; 6]) -> isize {
     let result = raw(call::mremap, a);
-    // SAFETY: the page is mapped, and this thread has its turn.
-    unsafe {
-        if a[2] / GROWTH > a[1] / GROWTH {
-            // A call would take time, and so change the histories of stored plans.
-            let flag = &raw mut (*page()).may_lack_memory;
-            flag.write_volatile(1);
-            turn::switch(turn::slot());
-            if flag.read_volatile() != 0 {
-                flag.write_volatile(0);
-                ask(page::notice::GREW, [0; 6]);
-            }
-        }
+    if a[2] / GROWTH > a[1] / GROWTH {
+        // SAFETY: this thread has its turn.
+        unsafe { check_memory() };
     }
     result
+}
+
+/// Lets the world check the total before a call frees memory, since it may be at its peak.
+unsafe fn check_peak(number: i64, a: &[u64; 6]) {
+    // SAFETY: this thread has its turn.
+    unsafe {
+        let own = own();
+        let freed = match number {
+            call::munmap => a[1],
+            call::madvise if a[2] == MADV_DONTNEED => a[1],
+            call::mmap if a[3] & MAP_FIXED != 0 && a[3] & MAP_ANONYMOUS != 0 => a[1],
+            call::mremap => a[1].saturating_sub(a[2]),
+            call::brk if a[0] != 0 => (*own).heap_end.saturating_sub(a[0]),
+            _ => return,
+        };
+        (*own).freed = (*own).freed.saturating_add(freed);
+        if (*own).freed >= DECLINE {
+            (*own).freed = 0;
+            check_memory();
+        }
+    }
+}
+
+/// Lets the world check the node's memory. Only a lack of it makes a call, which takes time, and so changes the history.
+unsafe fn check_memory() {
+    // SAFETY: the page is mapped, and this thread has its turn.
+    unsafe {
+        let flag = &raw mut (*page()).may_lack_memory;
+        flag.write_volatile(1);
+        turn::switch(turn::slot());
+        if flag.read_volatile() != 0 {
+            flag.write_volatile(0);
+            ask(page::notice::GREW, [0; 6]);
+        }
+    }
 }
 
 /// Calls on memory with the same result in every run.

@@ -161,8 +161,12 @@ fn a_loss_of_power_tears_what_was_not_synced() {
     let world = World::new(4).program("a", program).fault("1s..2s", r#"{"power-loss": {"nodes": ["a"]}}"#);
     let run = world.run(1);
     let sectors = run.output("a")[0];
-    // Some sectors have the old content, some the new one, and some are torn.
-    assert!(["b'1'", "b'2'", "b'12'"].iter().all(|sector| sectors.contains(sector)), "{sectors}");
+    // Some sectors have the old content, some the new one, and none has both.
+    assert_eq!(
+        ["b'1'", "b'2'", "b'12'"].map(|sector| sectors.contains(sector)),
+        [true, true, false],
+        "{sectors}"
+    );
 }
 
 /// What is left of files after a power loss at `second`, whose script runs before it.

@@ -18,6 +18,7 @@ mod faults;
 mod linux;
 mod network;
 mod processes;
+mod real_disks;
 mod refusals;
 mod safety;
 mod shortcuts;

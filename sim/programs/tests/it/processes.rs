@@ -126,6 +126,28 @@ fn a_buffer_that_grows_in_place_counts_as_memory() {
 }
 
 #[test]
+fn memory_counts_at_its_peak() {
+    needs_programs!();
+    for ending in [
+        "big.close()",
+        "big.madvise(mmap.MADV_DONTNEED)",
+        "big.resize(4096)",
+        "os._exit(0)",
+        "os.execv('/bin/true', ['true'])",
+        "time.sleep(9)",
+    ] {
+        let script = format!(
+            "import mmap, os, time\n\
+            big = mmap.mmap(-1, 80 << 20, mmap.MAP_PRIVATE); pages = bytes(20 << 10); time.sleep(0.1)\n\
+            big[::4096] = pages; {ending}"
+        );
+        let first = |bytes| World::new(1).memory(bytes).python("a", &script).run(1).output("a").join("\n");
+        assert!(first(50 << 20).starts_with("! out of memory: a kills process 100 (python3)"), "{ending}");
+        assert!(!first(100 << 20).contains("out of memory"), "{ending}");
+    }
+}
+
+#[test]
 fn a_script_on_the_path_is_told_where_it_is() {
     needs_programs!();
     // On most systems it is a shell script.

@@ -222,15 +222,9 @@ impl Disk {
     }
 
     pub(crate) fn write_through(&mut self, handle: Handle, now_ns: u64) {
-        let Ok(file) = self.file(handle) else { return };
-        // One write of all its data replaces the earlier one.
-        if let Some(index) = self.written.iter().position(|(other, ..)| *other == file) {
-            let (_, snapshot, _) = self.written.remove(index);
-            let content = self.open_content(file);
-            content.cancel_sync(&snapshot);
-            content.is_written = false;
+        if let Ok(file) = self.file(handle) {
+            self.restart_write(file, now_ns);
         }
-        self.start_write(file, now_ns);
     }
 
     pub(crate) fn take_altered(&mut self) -> Vec<(Inode, Range<u64>)> {

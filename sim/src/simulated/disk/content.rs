@@ -3,16 +3,22 @@
 //! Current data is a [`Rope`]. For sectors written since the last sync, the previous data is kept too; a sync
 //! just drops that.
 
+mod blocks;
 mod once;
 mod power;
+mod ranges;
 mod reserved;
 mod rope;
 #[cfg(test)]
 mod tests;
 
+pub(super) use blocks::Resize;
+
+use super::FileSystem;
 use crate::rng::Stream;
+use blocks::Blocks;
 use bytes::Bytes;
-use reserved::Reserved;
+use ranges::Ranges;
 use rope::Rope;
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -50,13 +56,14 @@ pub(crate) struct Content {
     change: u64,
     /// Space of the chunks.
     allocated_bytes: u64,
-    reserved: Reserved,
-    /// Whether lengths and allocations are in a journal. Then nothing is written back before the disk says so.
-    has_journal: bool,
+    reserved: Ranges,
+    /// With a journal, nothing is written back before the disk says so.
+    file_system: FileSystem,
+    blocks: Blocks,
     /// Whether its data is being written to the medium.
     pub(crate) is_written: bool,
-    /// Whether its content was removed since it was last closed.
-    pub(crate) was_emptied: bool,
+    /// Whether a truncation makes the next close write its data.
+    pub(crate) was_truncated: bool,
 }
 
 #[derive(Default)]
@@ -68,10 +75,10 @@ struct Chunk {
 }
 
 /// A length, and the change that set it.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) struct Length {
-    bytes: u64,
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Length {
     change: u64,
+    bytes: u64,
 }
 
 struct Added {
@@ -91,8 +98,15 @@ struct Unsynced {
     captured: Vec<Version>,
     /// Whether a failed sync dropped it: only another write brings it to the medium.
     forgotten: bool,
-    /// Whether the file was cut off here, so that new data is elsewhere on the medium.
-    moved: bool,
+    /// Whether a truncation has removed it, and nothing was written to it since.
+    is_cut: bool,
+}
+
+impl Unsynced {
+    fn new(change: u64, durable: Sector) -> Self {
+        let durable = Version { change: 0, bytes: durable };
+        Self { change, durable, captured: Vec::new(), forgotten: false, is_cut: false }
+    }
 }
 
 struct Version {
@@ -109,7 +123,7 @@ pub(crate) struct Snapshot {
 }
 
 impl Content {
-    pub(crate) fn new(sector_bytes: u32, has_journal: bool) -> Self {
+    pub(crate) fn new(sector_bytes: u32, file_system: FileSystem) -> Self {
         let length = Length { bytes: 0, change: 0 };
         Self {
             sector_bytes: u64::from(sector_bytes.max(1)),
@@ -125,10 +139,11 @@ impl Content {
             syncing: Vec::new(),
             change: 0,
             allocated_bytes: 0,
-            reserved: Reserved::default(),
-            has_journal,
+            reserved: Ranges::default(),
+            file_system,
+            blocks: Blocks::default(),
             is_written: false,
-            was_emptied: false,
+            was_truncated: false,
         }
     }
 
@@ -262,31 +277,19 @@ impl Content {
             for sector in cut {
                 self.overwrite(sector, rng);
                 if let Some(unsynced) = self.unsynced.get_mut(&sector) {
-                    unsynced.moved = true;
+                    unsynced.is_cut = sector * self.sector_bytes >= length;
                 }
             }
-            self.was_emptied |= length == 0;
             self.cut_off(length);
             self.forget_holes();
         }
         self.change_length(length, rng);
     }
 
-    /// Its length, if that is below `bytes`.
-    pub(super) fn length_below(&self, bytes: u64) -> Option<Length> {
-        Some(self.length).filter(|length| length.bytes < bytes)
-    }
-
-    /// Makes `length` durable, unless the medium has a later or a shorter one.
-    pub(super) fn commit_length(&mut self, length: Length) {
-        if length.change > self.durable_length.change && length.bytes < self.durable_length.bytes {
-            self.durable_length = length;
-        }
-    }
-
     /// Starts a sync.
     pub(crate) fn begin_sync(&mut self) -> Snapshot {
         self.syncing.push(self.change);
+        self.submit_length();
         let Length { bytes: length_bytes, change: length_change } = self.length;
         Snapshot { change: self.change, length_bytes, length_change }
     }
@@ -294,6 +297,7 @@ impl Content {
     /// Completes a sync: `snapshot` is durable.
     pub(crate) fn end_sync(&mut self, snapshot: &Snapshot) {
         self.cancel_sync(snapshot);
+        self.place(snapshot.change);
         self.synced_bytes = snapshot.length_bytes.min(self.length.bytes);
         if snapshot.length_change >= self.durable_length.change {
             self.durable_length = Length { bytes: snapshot.length_bytes, change: snapshot.length_change };
@@ -336,13 +340,6 @@ impl Content {
         }
     }
 
-    /// Whether its length differs from the medium's, or data was written where it had none.
-    pub(crate) fn is_longer_or_denser(&self) -> bool {
-        self.added.is_some()
-            || self.length.bytes != self.durable_length.bytes
-            || self.unsynced.values().any(|sector| sector.durable.bytes.is_none())
-    }
-
     /// Flips a bit in random sectors; returns their offsets.
     pub(crate) fn rot(&mut self, probability: f64, rng: &mut Stream) -> Vec<u64> {
         self.note_added();
@@ -363,7 +360,7 @@ impl Content {
         sectors
     }
 
-    /// Cancels a sync whose process has ended.
+    /// Cancels a sync.
     pub(crate) fn cancel_sync(&mut self, snapshot: &Snapshot) {
         if let Some(index) = self.syncing.iter().position(|change| *change == snapshot.change) {
             self.syncing.remove(index);
@@ -372,14 +369,20 @@ impl Content {
 
     /// Makes everything durable, as the kernel does with old data.
     pub(crate) fn write_back(&mut self) {
+        self.place(self.change);
+        self.submit_length();
         self.added = None;
         self.unsynced.retain(|_, sector| sector.forgotten);
         self.durable_length = self.length;
         self.synced_bytes = self.length.bytes;
     }
 
+    fn is_written_back_early(&self, rng: &mut Stream) -> bool {
+        !self.file_system.has_journal() && rng.chance(WRITTEN_BACK)
+    }
+
     fn change_length(&mut self, length: u64, rng: &mut Stream) {
-        if self.length.bytes != self.durable_length.bytes && !self.has_journal && rng.chance(WRITTEN_BACK) {
+        if self.length.bytes != self.durable_length.bytes && self.is_written_back_early(rng) {
             self.durable_length = self.length;
         }
         self.length = Length { bytes: length, change: self.change };
@@ -392,15 +395,7 @@ impl Content {
         for sector in sectors {
             let start = sector * self.sector_bytes;
             let bytes = self.padded(start, offset.clamp(start, start + self.sector_bytes));
-            let durable = Version { change: 0, bytes };
-            let unsynced = Unsynced {
-                change: self.change,
-                durable,
-                captured: Vec::new(),
-                forgotten: false,
-                moved: false,
-            };
-            self.unsynced.insert(sector, unsynced);
+            self.unsynced.insert(sector, Unsynced::new(self.change, bytes));
         }
     }
 
@@ -408,11 +403,7 @@ impl Content {
     fn overwrite(&mut self, sector: u64, rng: &mut Stream) {
         let change = self.change;
         let Some(unsynced) = self.unsynced.get(&sector) else {
-            let durable = Version { change: 0, bytes: self.sector(sector) };
-            self.unsynced.insert(
-                sector,
-                Unsynced { change, durable, captured: Vec::new(), forgotten: false, moved: false },
-            );
+            self.unsynced.insert(sector, Unsynced::new(change, self.sector(sector)));
             return;
         };
         if unsynced.change == change {
@@ -420,14 +411,14 @@ impl Content {
         }
         if unsynced.forgotten {
             let unsynced = self.unsynced.get_mut(&sector).expect("it was there a line ago");
-            (unsynced.change, unsynced.forgotten) = (change, false);
+            (unsynced.change, unsynced.forgotten, unsynced.is_cut) = (change, false, false);
             return;
         }
         let covered = self.syncing.last().is_some_and(|syncing| *syncing >= unsynced.change);
-        let before = (covered || !self.has_journal && rng.chance(WRITTEN_BACK))
+        let before = (covered || self.is_written_back_early(rng))
             .then(|| Version { change: unsynced.change, bytes: self.sector(sector) });
         let unsynced = self.unsynced.get_mut(&sector).expect("it was there a line ago");
-        unsynced.change = change;
+        (unsynced.change, unsynced.is_cut) = (change, false);
         match before {
             Some(version) if covered => unsynced.captured.push(version),
             Some(version) => {
@@ -469,6 +460,7 @@ impl Content {
     /// Frees everything beyond `length`.
     fn cut_off(&mut self, length: u64) {
         self.release(length..u64::MAX);
+        self.free_blocks(length);
         let (number, within) = (length / self.chunk_bytes(), index(length % self.chunk_bytes()));
         let beyond = self.chunks.split_off(&(number + u64::from(within > 0)));
         let freed: u64 = beyond.values().map(|chunk| self.rounded_up(chunk.held)).sum();

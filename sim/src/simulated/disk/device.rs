@@ -39,16 +39,9 @@ impl Device {
 
     /// Schedules an operation; returns its end.
     pub(crate) fn take(&mut self, now_ns: u64, latency_ns: u64, bytes: u64) -> u64 {
-        // The maximum, not the product: with several overlapping faults one write would last for hours.
-        let factor = self.slow_by.values().copied().reduce(f64::max);
         self.slow_by.keys().chain(self.stuck_until_ns.keys()).for_each(|fault| faults::strikes(*fault));
         let now_ns = self.free_ns(now_ns);
-        // Half constant and half exponential, like real devices.
-        let half = Duration::from_nanos(latency_ns / 2);
-        let latency = scaled(half + self.rng.exponential(half), factor);
-        #[expect(clippy::cast_precision_loss, reason = "a time needs no more than 53 bits")]
-        let transfer = Duration::from_secs_f64(bytes as f64 / self.bandwidth_bytes_per_s);
-        let transfer = scaled(transfer, factor);
+        let [latency, transfer] = self.durations(latency_ns, bytes);
         let mut slot = self.slots_free_ns.peek_mut().expect("the queue has a place");
         let ready_ns = slot.0.max(now_ns).saturating_add(nanos(latency));
         let done_ns = ready_ns.max(self.passed_ns).saturating_add(nanos(transfer));
@@ -57,6 +50,25 @@ impl Device {
             self.passed_ns = done_ns;
         }
         done_ns
+    }
+
+    /// The end of a write that delays no other operation.
+    pub(crate) fn in_background(&mut self, now_ns: u64, latency_ns: u64, bytes: u64) -> u64 {
+        self.durations(latency_ns, bytes)
+            .map(nanos)
+            .into_iter()
+            .fold(self.free_ns(now_ns), u64::saturating_add)
+    }
+
+    /// The latency of an operation, and the time for its bytes.
+    fn durations(&mut self, latency_ns: u64, bytes: u64) -> [Duration; 2] {
+        // The maximum, not the product: with several overlapping faults one write would last for hours.
+        let factor = self.slow_by.values().copied().reduce(f64::max);
+        // Half constant and half exponential, like real devices.
+        let half = Duration::from_nanos(latency_ns / 2);
+        #[expect(clippy::cast_precision_loss, reason = "a time needs no more than 53 bits")]
+        let transfer = Duration::from_secs_f64(bytes as f64 / self.bandwidth_bytes_per_s);
+        [half + self.rng.exponential(half), transfer].map(|duration| scaled(duration, factor))
     }
 
     /// When the device works again; `now_ns` if it isn't stuck.

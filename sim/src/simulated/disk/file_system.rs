@@ -3,8 +3,8 @@
 /// A file system with its default mount options.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum FileSystem {
-    /// Only what POSIX promises: synced data and the names of synced directories. Anything else may be kept,
-    /// lost or torn.
+    /// Only what POSIX promises: synced data and the names of synced directories. Anything else may be kept
+    /// or lost, sector by sector.
     #[default]
     Posix,
     /// Linux's ext4.

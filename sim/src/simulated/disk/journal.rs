@@ -1,29 +1,42 @@
 //! File systems with a journal: all changes of names, lengths and attributes are committed together and in order.
 //!
-//! Data is written to the medium before the commit that makes it visible (`data=ordered`). Data that overwrites
-//! other data is there before any commit, in parts if power fails meanwhile.
+//! Data in new blocks becomes visible with a commit, after it is written (`data=ordered`). Data that overwrites
+//! other data is there before any commit, in parts if power fails meanwhile. A length can be committed before its data.
 
-use super::content::Length;
+use super::content::{Content, Resize, Snapshot};
 use super::tree::Inode;
 use super::{Disk, WRITE_BACK_AGE_NS, WRITE_BACK_PERIOD_NS};
 
 /// After this time without an operation, everything is on the medium.
 const SETTLED_NS: u64 = 3 * WRITE_BACK_AGE_NS;
 
-/// A file has become shorter.
-pub(super) struct Cut {
+/// A write of a file's data that no program waits for. The first commit after its end makes it durable.
+pub(super) struct Written {
     file: Inode,
-    length: Length,
+    snapshot: Snapshot,
+    at_ns: u64,
+    done_ns: u64,
+}
+
+/// A new length of a file.
+pub(super) struct Resized {
+    file: Inode,
+    resize: Resize,
+    at_ns: u64,
     /// The number of the last change of names before it.
     after: u64,
 }
 
 impl Disk {
-    /// Lets the next commit make the length of `file` durable, if that is below `old_bytes`. It needs no data for that.
-    pub(super) fn journal_cut(&mut self, file: Inode, old_bytes: u64, now_ns: u64) {
-        let length = self.tree.content(file).and_then(|content| content.length_below(old_bytes));
-        if let Some(length) = length.filter(|_| self.file_system.has_journal()) {
-            self.cuts.push(Cut { file, length, after: self.tree.last_change() });
+    /// Lets the next commit make a length of `file` durable, if `resize` gives one.
+    pub(super) fn journal(
+        &mut self,
+        file: Inode,
+        now_ns: u64,
+        resize: impl FnOnce(&mut Content) -> Option<Resize>,
+    ) {
+        if let Some(resize) = self.tree.content(file).and_then(resize) {
+            self.resized.push(Resized { file, resize, at_ns: now_ns, after: self.tree.last_change() });
             self.written_since_ns.get_or_insert(now_ns);
         }
     }
@@ -61,17 +74,29 @@ impl Disk {
 
     /// Makes all changes up to number `last` durable, with the data that was written for them.
     pub(super) fn commit(&mut self, last: u64) {
-        self.written_since_ns = None;
-        for (file, snapshot, at_ns) in std::mem::take(&mut self.written) {
+        self.commit_at(last, u64::MAX);
+    }
+
+    /// The same, without waiting for data that is still on its way at `now_ns`.
+    pub(super) fn commit_at(&mut self, last: u64, now_ns: u64) {
+        for Written { file, snapshot, at_ns, .. } in
+            self.written.extract_if(.., |written| written.done_ns <= now_ns)
+        {
             let Some(content) = self.tree.content(file) else { continue };
             content.end_sync(&snapshot);
             content.is_written = false;
             // What is still unsynced was written since.
             content.unsynced_since_ns = content.is_unsynced().then_some(at_ns);
         }
-        for Cut { file, length, .. } in self.cuts.extract_if(.., |cut| cut.after <= last) {
-            self.tree.content(file).into_iter().for_each(|content| content.commit_length(length));
+        for Resized { file, resize, at_ns, .. } in
+            self.resized.extract_if(.., |resized| resized.after <= last)
+        {
+            let Some(content) = self.tree.content(file) else { continue };
+            content.commit_resize(resize);
+            let since_ns = content.unsynced_since_ns.unwrap_or(at_ns);
+            content.unsynced_since_ns = content.is_unsynced().then_some(since_ns);
         }
+        self.written_since_ns = self.written.first().map(|written| written.at_ns);
         self.tree.commit_through(last);
         self.account();
     }
@@ -82,19 +107,50 @@ impl Disk {
         if !self.file_system.has_journal() || content.is_written || !content.is_dirty() {
             return;
         }
+        self.journal(file, now_ns, Content::journal_submission);
+        let content = self.open_content(file);
         content.is_written = true;
-        self.written.push((file, content.begin_sync(), now_ns));
+        let (snapshot, bytes) = (content.begin_sync(), content.unsynced_bytes());
+        let done_ns = self.device.in_background(now_ns, self.plan.latency_ns, bytes);
+        self.written.push(Written { file, snapshot, at_ns: now_ns, done_ns });
         self.written_since_ns.get_or_insert(now_ns);
     }
 
-    /// A file is closed: if it was emptied and written again, its data is written to the medium.
-    pub(super) fn write_replaced(&mut self, file: Inode) {
-        let Some(content) = self.tree.content(file) else { return };
-        if std::mem::take(&mut content.was_emptied) {
-            let now_ns = content.unsynced_since_ns.unwrap_or(0);
-            // The next commit has its new content, or that of an earlier close.
-            self.cuts.retain(|cut| cut.file != file);
-            self.start_write(file, now_ns);
+    /// Like [`Disk::start_write`], also if earlier data of the file is on its way.
+    pub(super) fn restart_write(&mut self, file: Inode, now_ns: u64) {
+        // One write of all its data replaces the earlier one.
+        if let Some(index) = self.written.iter().position(|written| written.file == file) {
+            let Written { snapshot, .. } = self.written.remove(index);
+            let content = self.open_content(file);
+            content.cancel_sync(&snapshot);
+            content.is_written = false;
+        }
+        self.start_write(file, now_ns);
+    }
+
+    /// `file` replaces other data, so its own is written to the medium, unless all of that has its blocks already.
+    pub(super) fn write_replacement(&mut self, file: Inode, now_ns: u64) {
+        if self.open_content(file).has_delayed_blocks() {
+            self.restart_write(file, now_ns);
         }
     }
+
+    /// A file is closed. If it was truncated, it counts as a replacement.
+    pub(super) fn write_truncated(&mut self, file: Inode, now_ns: u64) {
+        if self.tree.content(file).is_some_and(|content| std::mem::take(&mut content.was_truncated)) {
+            self.write_back(now_ns);
+            self.write_replacement(file, now_ns);
+        }
+    }
+
+    /// Drops what no commit has made durable.
+    pub(super) fn clear_journal(&mut self) {
+        self.syncs.clear();
+        self.written.clear();
+        self.resized.clear();
+        self.written_since_ns = None;
+    }
 }
+
+#[cfg(test)]
+mod tests;

@@ -26,7 +26,7 @@ pub struct PowerLoss {
 pub struct LostFile {
     /// Its path before the power loss.
     pub path: String,
-    /// Number of bytes that are lost or torn.
+    /// Number of bytes that are lost.
     pub bytes: u64,
     /// Whether nothing has that path any more.
     pub is_gone: bool,

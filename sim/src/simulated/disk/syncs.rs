@@ -1,10 +1,13 @@
 //! Syncs of files and directories, which take effect when the medium has completed them.
 
-use super::content::Snapshot;
+use super::content::{Content, Snapshot};
 use super::effects::{SyncEnd, failure};
 use super::tree::Inode;
-use super::{Disk, Handle, Timed, from_cache};
+use super::{Disk, FileSystem, Handle, Timed, from_cache};
 use crate::fs::volume::Synced;
+
+/// Probability that the oldest sync in flight is complete when the power fails, though its caller never learns that.
+const COMPLETE: f64 = 0.125;
 
 /// The target of a sync.
 pub(super) enum Target {
@@ -34,7 +37,9 @@ impl Disk {
             }
             return from_cache(Ok(()), now_ns, 0);
         }
-        let commits = has_journal && (!data_only || is_changed || content.is_longer_or_denser());
+        let commits = has_journal && (!data_only || is_changed || content.needs_commit());
+        self.journal(file, now_ns, Content::journal_submission);
+        let content = self.open_content(file);
         let (bytes, snapshot) = (content.unsynced_bytes(), content.begin_sync());
         let end = match std::mem::take(&mut content.write_failed) {
             true => SyncEnd::Fails,
@@ -49,6 +54,10 @@ impl Disk {
     pub(crate) fn sync_directory(&mut self, path: &str, now_ns: u64) -> Timed<()> {
         match self.effects.check(now_ns).and_then(|()| self.tree.directory(path)) {
             Ok(_) if self.effects.medium_is_dead(now_ns) => from_cache(Err(failure()), now_ns, 0),
+            // XFS forces its log only if the directory is in it.
+            Ok(directory) if self.file_system == FileSystem::Xfs && !self.tree.is_changed(directory) => {
+                from_cache(Ok(()), now_ns, 0)
+            }
             Ok(directory) => {
                 let target = Target::Directory(directory, self.tree.last_change());
                 let done_ns = self.begin_sync(target, u64::from(self.plan.sector_bytes), now_ns);
@@ -83,6 +92,30 @@ impl Disk {
         done_ns
     }
 
+    /// The power fails. Afterwards, only those syncs are left that have written a part of their data.
+    pub(super) fn interrupt_syncs(&mut self, now_ns: u64) {
+        let (free_ns, is_dead) = (self.device.free_ns(now_ns), self.effects.is_any_dead());
+        let is_stuck = |done_ns| now_ns < free_ns && free_ns < done_ns;
+        self.cancel_syncs(|done_ns, end| is_dead || is_stuck(done_ns) || end != SyncEnd::Good);
+        if let Some((done_ns, _)) = self.syncs.front()
+            && self.rng.chance(COMPLETE)
+        {
+            self.end_syncs(*done_ns);
+            self.synced_ns = Some(now_ns);
+        }
+    }
+
+    /// Cancels the syncs that `is_meant` picks by the time and kind of their end.
+    pub(super) fn cancel_syncs(&mut self, is_meant: impl Fn(u64, SyncEnd) -> bool) {
+        self.syncs.retain(|(done_ns, target)| match target {
+            Target::File(file, snapshot, end, _) if is_meant(*done_ns, *end) => {
+                self.tree.content(*file).into_iter().for_each(|content| content.cancel_sync(snapshot));
+                false
+            }
+            _ => !is_meant(*done_ns, SyncEnd::Good),
+        });
+    }
+
     /// Completes syncs that are due.
     pub(super) fn end_syncs(&mut self, now_ns: u64) {
         while self.syncs.front().is_some_and(|(done_ns, _)| *done_ns <= now_ns) {
@@ -90,7 +123,7 @@ impl Disk {
             self.synced_ns = Some(done_ns);
             match target {
                 Target::Everything(last) => self.commit(last),
-                Target::Directory(_, last) if self.file_system.has_journal() => self.commit(last),
+                Target::Directory(_, last) if self.file_system.has_journal() => self.commit_at(last, done_ns),
                 Target::Directory(directory, last) => {
                     self.tree.commit(directory, last);
                     self.tree.commit_attributes(directory);
@@ -98,7 +131,7 @@ impl Disk {
                 }
                 Target::File(file, snapshot, end, commits) => {
                     if let (Some(last), SyncEnd::Good) = (commits, end) {
-                        self.commit(last);
+                        self.commit_at(last, done_ns);
                     } else if end == SyncEnd::Good {
                         self.tree.commit_attributes(file);
                     }

@@ -5,7 +5,7 @@ fn write_file(disk: &mut Disk, path: &str, length: usize, now_ns: u64) {
     let how = Opening { create: true, truncate: true };
     let file = disk.open(path, how, now_ns).result.unwrap();
     disk.write(file, 0, &[vec![7; length].into()], now_ns).result.unwrap();
-    disk.close(file);
+    disk.close(file, now_ns);
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn equal_streams_give_equal_disks() {
             write_file(&mut disk, &format!("/file-{}", number % 7), 3000, number);
             let file = disk.open("/file-0", Opening::default(), number).result.unwrap();
             done.push(disk.sync(file, true, number).done_ns);
-            disk.close(file);
+            disk.close(file, number);
         }
         let (lost_bytes, _) = disk.power_loss(1000, Appends::Usual);
         (done, lost_bytes, disk.list("/", 0).result.unwrap())

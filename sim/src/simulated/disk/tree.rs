@@ -257,7 +257,7 @@ impl Tree {
     }
 
     fn new_file(&self) -> Body {
-        Body::File(Box::new(Content::new(self.sector_bytes, self.file_system.has_journal())))
+        Body::File(Box::new(Content::new(self.sector_bytes, self.file_system)))
     }
 
     /// Creates a directory and its parents, if needed.

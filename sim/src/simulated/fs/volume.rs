@@ -5,6 +5,7 @@
 
 use super::{File, in_time, node, on_disk, sync};
 use crate::simulated::disk::Disk;
+use crate::simulated::host_data::{self, Use};
 use crate::simulated::kernel;
 use bytes::Bytes;
 use std::io;
@@ -67,6 +68,11 @@ pub fn list(path: &str) -> io::Result<Vec<(String, Status)>> {
 /// If it exists, or its directory doesn't.
 pub fn create(path: &str, attributes: Attributes, content: Option<Bytes>, durable: bool) -> io::Result<()> {
     with(|disk, now_ns| disk.create_with(path, attributes, content, durable, now_ns))
+}
+
+/// Warns that the node changes its copy of the host's file `path`, which may have the data of a run outside the simulation.
+pub fn warn_of_host_data(path: &str) {
+    host_data::note(node(), path, Use::Changes);
 }
 
 /// Opens a file, which nobody has to allow.

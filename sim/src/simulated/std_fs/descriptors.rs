@@ -88,7 +88,7 @@ pub(crate) fn close(descriptor: c_int) {
         if let Some(Open { node, body, .. }) = last
             && let Body::File(handle) = body.into_inner()
         {
-            kernel.node(node).disk.close(handle);
+            kernel.close_file(node, handle);
         }
     });
 }

@@ -5,6 +5,7 @@ use super::overlay::{self, Found};
 use super::{Answer, Change, Stop, call, fail, look, operate};
 use crate::history::NodeIndex;
 use crate::simulated::disk::{Disk, Opening, Status, Timed};
+use crate::simulated::host_data::{self, Use};
 use crate::simulated::{kernel, time};
 use libc::c_int;
 
@@ -56,6 +57,7 @@ pub(crate) fn open(node: NodeIndex, path: &str, flags: c_int, mode: u32) -> Answ
         }
         Found::Host(file) if !file.is_dir() && !file.is_file() => return Err(Stop::Host),
         Found::Host(file) if file.is_file() && !writes && !has(libc::O_DIRECTORY) => {
+            host_data::note(node, path, Use::Reads);
             return descriptors::add(node, path, flags, Body::Host(overlay::open(path)?));
         }
         Found::Host(_) | Found::Disk(_) => overlay::copy_up(node, path)?.is_directory,
@@ -80,6 +82,7 @@ pub(crate) fn open(node: NodeIndex, path: &str, flags: c_int, mode: u32) -> Answ
 
 fn create(node: NodeIndex, path: &str, flags: c_int, mode: u32) -> Answer {
     overlay::copy_parent(node, path)?;
+    host_data::note(node, path, Use::Adds);
     kernel::with(|kernel| kernel.may_open(node))?;
     let attributes = overlay::new_attributes(false, mode, time::wall_now());
     let handle = call(node, ("create", path), |disk, now_ns| {

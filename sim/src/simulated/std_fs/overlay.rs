@@ -4,6 +4,7 @@
 use super::{Answer, Stop, fail, kind, look};
 use crate::history::NodeIndex;
 use crate::simulated::disk::{Attributes, Status};
+use crate::simulated::host_data::{self, Use};
 use std::collections::BTreeMap;
 use std::fs::Metadata;
 use std::os::unix::fs::{DirEntryExt, MetadataExt};
@@ -52,6 +53,9 @@ pub(super) fn copy_up(node: NodeIndex, path: &str) -> Answer<Status> {
         Found::Host(_) => return Err(Stop::Refused("a change of a special file", path.to_owned())),
     };
     copy_up(node, parent(path))?;
+    if metadata.is_file() && metadata.len() > 0 {
+        host_data::note(node, path, Use::Changes);
+    }
     let content = metadata.is_file().then(|| std::fs::read(path)).transpose()?.map(Into::into);
     let attributes = new_attributes(metadata.is_dir(), metadata.mode(), Duration::ZERO);
     look(node, |disk, now_ns| disk.create_with(path, attributes, content, true, now_ns))??;

@@ -1,4 +1,4 @@
-//! All nodes of a store lose power together, and their unsynced appends come back as zeros. The store must start.
+//! All nodes of a store lose power together, at the moment when their file system leaves most zeros. The store must start.
 
 use crate::clock::now;
 use crate::explore::aftermath::ordinary::Ordinary;
@@ -7,6 +7,7 @@ use crate::explore::strikes::AWAY;
 use crate::explore::{Lab, Skip};
 use crate::observe::step::Kind as StepKind;
 use invariants::outcomes::Lasting;
+use invariants::release::Release;
 use sim::control;
 use sim::text::counted;
 use sim::time::sleep;
@@ -17,8 +18,8 @@ use std::time::Duration;
 const WRITES: usize = 3;
 /// The time in which a store has done a write.
 const ARRIVAL: Duration = Duration::from_millis(20);
-const FILE_SYSTEMS: &str = "a file system leaves such zeros if it stores a file's length before its data: ext4 with \
-    `data=writeback`, XFS, and any on a disk that ignores flushes";
+const WHY: &str =
+    "ext4 leaves such zeros with its default options, since it can store a file's length before its data";
 
 impl Lab {
     /// One for each store that a request writes to.
@@ -50,12 +51,14 @@ impl Lab {
         watch.nodes.iter().copied().for_each(control::crash);
         let lost =
             counted(watch.nodes.iter().copied().map(control::zero_unsynced).sum::<u64>(), "unsynced byte");
-        watch.fault(format!("{store} loses power with {lost}; what it has appended comes back as zeros"));
+        watch.fault(format!("{store} loses power with {lost}; what it has appended may come back as zeros"));
         report.comparison.story = vec![format!("{store} loses {lost}")];
         sleep(AWAY).await;
         match harm_in(watch.start(None).await)? {
             Some(mut found) if found.harm.subject == store => {
-                found.harm.sentence += &format!("; {FILE_SYSTEMS}");
+                found.harm.sentence += &format!("; {WHY}");
+                // Earlier releases only warned of it.
+                found.since = Some(Release::V0_11);
                 report.add(found);
             }
             // The application may be down for its broken connections.

@@ -95,6 +95,12 @@ impl Lower {
         self.image.is_none() && !real.starts_with("/etc") && !SERVER_ACCOUNTS.contains(&self.owner(file)[0])
     }
 
+    /// Whether a program outside the simulation may have stored data in `real`. Settings and logs aren't data.
+    pub(super) fn may_have_data(&self, real: &Path) -> bool {
+        let is_data = !["/etc", "/var/log"].iter().any(|folder| real.starts_with(folder));
+        self.image.is_none() && is_data && real.metadata().is_ok_and(|file| file.len() > 0)
+    }
+
     pub(super) fn rights(&self, real: &Path, file: &Metadata) -> Rights {
         Rights { mode: file.mode(), owner: self.owner(file) }.public_if(self.is_public(real, file))
     }

@@ -69,7 +69,11 @@ impl Thread {
             Resolved::Machine(real) if real.is_dir() => return Err(Errno(libc::EISDIR)),
             Resolved::Machine(real) => {
                 self.check_access(&real, libc::W_OK)?;
-                self.copy_up(&real)?
+                let path = self.copy_up(&real)?;
+                if flags & libc::O_TRUNC == 0 && self.lower().may_have_data(&real) {
+                    volume::warn_of_host_data(&path);
+                }
+                path
             }
             Resolved::Nothing(found) => {
                 // A link may lead to a simulated file.

@@ -7,6 +7,7 @@ use super::{FIRST, Process};
 use crate::Line;
 use crate::machine::disk::read;
 use crate::machine::host::Host;
+use crate::machine::page::call;
 use std::cell::Cell;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
@@ -17,7 +18,7 @@ const CALLS: u64 = 1024;
 const SOON_NS: u64 = 20_000_000;
 /// How long a count stands if the process maps nothing. Servers ask for it many times a second.
 const COUNT_NS: u64 = 1_000_000_000;
-/// Interval in which the node's limit is read again, since other programs may take memory.
+/// Interval in which the node's memory is checked anyway: other programs may take some, and a process may fill its own and then wait.
 const WATCH: Duration = Duration::from_millis(500);
 /// How far the kernel's total of a process may lag behind.
 const LAG_BYTES: u64 = 2 << 20;
@@ -61,12 +62,12 @@ impl Footprint {
 }
 
 impl Process {
-    /// Notes a system call, and checks the node's memory from time to time.
-    pub(crate) fn account_for_memory(&self) {
+    /// Notes a system call, and checks the node's memory from time to time, and before the process gives up its own.
+    pub(crate) fn account_for_memory(&self, number: i64) {
         let (calls, footprint) = (self.calls.get() + 1, &self.footprint);
         self.calls.set(calls);
         let now_ns = || sim::time::Instant::now().as_nanos();
-        if footprint.has_grown.take() {
+        if footprint.has_grown.take() || matches!(number, call::execve | call::exit_group) {
             self.check_memory();
         } else if calls.is_multiple_of(CALLS) && now_ns() >= footprint.next_check_ns.get() {
             footprint.next_check_ns.set(now_ns() + SOON_NS);
@@ -81,7 +82,7 @@ impl Process {
     }
 
     /// Whether it has handed over only to ask if its node still has enough memory. That is answered, and changes nothing.
-    pub(super) fn has_enlarged_mapping(&self) -> bool {
+    pub(super) fn asks_for_memory_check(&self) -> bool {
         let host = &self.host;
         let has_asked = host.shared.with(|page| page.may_lack_memory != 0);
         if has_asked {
@@ -238,13 +239,15 @@ impl Host {
     }
 }
 
-/// Enforces the node's limit when it shrinks, as long as the node runs.
+/// Enforces the node's limit when it shrinks or a process has run, as long as the node runs.
 pub(crate) async fn watch_limit(host: Weak<Host>) {
-    let mut limit = sim::memory::limit();
+    let (mut limit, mut calls) = (sim::memory::limit(), 0);
     loop {
         sim::time::sleep(WATCH).await;
         let Some(host) = host.upgrade().filter(|host| !host.is_over()) else { return };
-        if std::mem::replace(&mut limit, sim::memory::limit()) > limit {
+        let now: u64 = host.processes.borrow().values().map(|process| process.calls.get()).sum();
+        let has_run = std::mem::replace(&mut calls, now) != now;
+        if std::mem::replace(&mut limit, sim::memory::limit()) > limit || has_run {
             host.enforce_memory();
         }
     }

@@ -259,14 +259,18 @@ pub(crate) async fn live(thread: Rc<Thread>) {
             thread.note_call_meanwhile(call.number);
         }
         thread.called.set(sim::control::now());
+        if call.number == call::exit_group {
+            process.account_for_memory(call.number);
+        }
         match call.number {
+            call::exit_group if process.is_over() => return,
             call::exit_group => return thread.end_process(call.args[0]),
             call::exit => return thread.end(call.args[0]),
             call::futex => {}
             _ => thread.wakes.set(0),
         }
         trace::saw_call(|| thread.traced(call));
-        process.account_for_memory();
+        process.account_for_memory(call.number);
         if process.is_over() {
             return;
         }

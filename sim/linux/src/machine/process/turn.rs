@@ -155,7 +155,7 @@ impl Thread {
                 wait_at(turn, 1, interval);
             }
             if turn.load(Acquire) == 0 {
-                if !self.has_mapped_code() && !self.process.has_enlarged_mapping() && !self.has_met_site() {
+                if !self.has_mapped_code() && !self.process.asks_for_memory_check() && !self.has_met_site() {
                     return true;
                 }
                 give(turn);

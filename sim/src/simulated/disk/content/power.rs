@@ -4,39 +4,40 @@ use super::{CHUNK_SECTORS, Content, Sector, Unsynced, index};
 use crate::rng::Stream;
 use bytes::Bytes;
 
-/// Probability that a power loss tears an unsynced sector.
-const TORN: f64 = 0.125;
+/// The greatest share of a file's unsynced sectors that a power loss keeps without a journal.
+const KEPT_MOST: f64 = 0.875;
+/// Probability that all sectors in flight have reached the medium.
+const ALL_ARRIVE: f64 = 0.125;
 /// Probability that appended data survives a power loss in order, up to the surviving length: journaling file
 /// systems such as ext4 with `data=ordered` lengthen a file once its data is on the medium. Otherwise any
 /// sector may be missing.
 const IN_ORDER: f64 = 0.75;
 
 impl Content {
-    /// Applies a power loss on a file system with a journal: the length is the last committed one. Sectors that
-    /// were just being overwritten are kept, lost or torn; all others are as before. Returns the number of lost
-    /// bytes.
+    /// Applies a power loss on a file system with a journal: the length is the last committed one. Each sector that
+    /// was just being written in place is kept or lost; all others are as before. Returns the number of lost bytes.
     fn lose_uncommitted(&mut self, rng: &mut Stream) -> u64 {
         self.note_added();
         let (seen_bytes, length) = (self.length.bytes, self.durable_length.bytes);
-        let until = if self.is_written { self.syncing.last().copied().unwrap_or(0) } else { 0 };
-        let kept = rng.unit() * (1.0 - TORN);
+        let until = self.syncing.last().copied().unwrap_or(0);
+        let kept = rng.unit() / (1.0 - ALL_ARRIVE);
+        let unsynced = std::mem::take(&mut self.unsynced).into_iter();
+        let sectors: Vec<_> = unsynced.map(|(sector, it)| (sector, self.is_placed(sector), it)).collect();
         let mut lost_bytes = 0;
-        for (sector, unsynced) in std::mem::take(&mut self.unsynced) {
+        for (sector, is_placed, mut unsynced) in sectors {
             let newest = self.sector(sector);
             let start = sector * self.sector_bytes;
-            // New data is only visible after a commit.
-            let is_under_way = !unsynced.moved
-                && unsynced.durable.bytes.is_some()
-                && (unsynced.change <= until || !unsynced.captured.is_empty());
-            let left = if is_under_way && unsynced.change <= until {
-                unsynced.survivor(&newest, kept, self.sector_bytes, rng)
-            } else if is_under_way {
-                let mut versions = unsynced.captured;
-                let written = versions.pop().expect("it isn't empty");
-                if rng.chance(kept) { written.bytes } else { unsynced.durable.bytes }
-            } else {
+            let left = if !is_placed {
                 unsynced.durable.bytes
+            } else if unsynced.change <= until {
+                unsynced.survivor(&newest, kept, rng)
+            } else {
+                let in_flight = unsynced.captured.pop().filter(|version| version.change <= until);
+                in_flight.filter(|_| rng.unit() < kept).unwrap_or(unsynced.durable).bytes
             };
+            if left.is_some() {
+                self.place_sector(sector);
+            }
             if start >= length || left != newest {
                 lost_bytes += seen_bytes.saturating_sub(start).min(self.sector_bytes);
                 self.put_sector(sector, left.as_ref());
@@ -52,31 +53,33 @@ impl Content {
         self.length.bytes = length;
         self.durable_length = self.length;
         self.synced_bytes = length;
-        self.syncing.clear();
-        (self.is_written, self.was_emptied) = (false, false);
+        self.forget_writes();
     }
 
-    /// Applies a power loss: each unsynced sector is kept, lost or torn, and one of the lengths survives.
+    /// Nothing is in flight after a power loss.
+    pub(crate) fn forget_writes(&mut self) {
+        self.submit_length();
+        self.syncing.clear();
+        (self.is_written, self.was_truncated) = (false, false);
+    }
+
+    /// Applies a power loss: each unsynced sector is kept or lost, and one of the lengths survives.
     /// Appended data mostly survives in order. Returns the number of lost bytes.
     pub(crate) fn lose_power(&mut self, rng: &mut Stream) -> u64 {
-        if self.has_journal {
+        if self.file_system.has_journal() {
             return self.lose_uncommitted(rng);
         }
         self.note_added();
         let seen_bytes = self.length.bytes;
         let length = self.surviving_length(rng);
         let appended_from = if rng.chance(IN_ORDER) { self.synced_bytes } else { u64::MAX };
-        let kept = rng.unit() * (1.0 - TORN);
+        let kept = rng.unit() * KEPT_MOST;
         let mut lost_bytes = 0;
         for (sector, unsynced) in std::mem::take(&mut self.unsynced) {
             let newest = self.sector(sector);
             let start = sector * self.sector_bytes;
             let in_order = start.saturating_add(self.sector_bytes) > appended_from && !unsynced.forgotten;
-            let left = if in_order {
-                newest.clone()
-            } else {
-                unsynced.survivor(&newest, kept, self.sector_bytes, rng)
-            };
+            let left = if in_order { newest.clone() } else { unsynced.survivor(&newest, kept, rng) };
             if start >= length || left != newest {
                 lost_bytes += seen_bytes.saturating_sub(start).min(self.sector_bytes);
                 self.put_sector(sector, left.as_ref());
@@ -86,11 +89,11 @@ impl Content {
         lost_bytes
     }
 
-    /// The same, but a file that grew keeps its length, and has zeros beyond its durable one.
+    /// The same, but without a journal, a file that grew keeps its length, and has zeros beyond its durable one.
     pub(crate) fn lose_power_with_zeros(&mut self, rng: &mut Stream) -> u64 {
         let appended = self.durable_length.bytes..self.length.bytes;
         let lost_bytes = self.lose_power(rng);
-        if appended.is_empty() {
+        if appended.is_empty() || self.file_system.has_journal() {
             return lost_bytes;
         }
         self.cut_off(appended.start);
@@ -122,26 +125,15 @@ impl Content {
 }
 
 impl Unsynced {
-    /// What a power loss leaves of a sector; `newest` is its current data.
-    fn survivor(self, newest: &Sector, kept: f64, sector_bytes: u64, rng: &mut Stream) -> Sector {
+    /// What a power loss leaves of a sector; `newest` is its current data. A disk writes a sector whole or not at all.
+    fn survivor(mut self, newest: &Sector, kept: f64, rng: &mut Stream) -> Sector {
         if self.forgotten {
             return self.durable.bytes;
         }
-        let fate = rng.unit();
-        if fate < kept {
+        if rng.unit() < kept {
             return newest.clone();
         }
-        let mut versions = vec![self.durable.bytes];
-        versions.extend(self.captured.into_iter().map(|version| version.bytes));
-        let older = versions.swap_remove(index(rng.below(0..versions.len() as u64)));
-        if fate < 1.0 - TORN {
-            return older;
-        }
-        let torn_at = index(rng.below(1..sector_bytes.max(2)));
-        let whole = |sector: Option<&Bytes>| sector.map_or(vec![0; index(sector_bytes)], |it| it.to_vec());
-        let mut torn = whole(older.as_ref());
-        let end = torn_at.min(torn.len());
-        torn[..end].copy_from_slice(&whole(newest.as_ref())[..end]);
-        Some(torn.into())
+        self.captured.insert(0, self.durable);
+        self.captured.swap_remove(index(rng.below(0..self.captured.len() as u64))).bytes
     }
 }

@@ -7,7 +7,7 @@ const SECTOR: u32 = 4;
 
 fn left(seed: u64, make: impl Fn(&mut Content, &mut Stream)) -> Bytes {
     let mut rng = Stream::named(seed, "power");
-    let mut content = Content::new(SECTOR, false);
+    let mut content = Content::new(SECTOR, FileSystem::Posix);
     make(&mut content, &mut rng);
     content.lose_power(&mut rng);
     assert!(!content.is_unsynced());
@@ -20,7 +20,7 @@ fn write(content: &mut Content, offset: u64, bytes: &[u8], rng: &mut Stream) {
 }
 
 #[test]
-fn every_fate_of_a_sector_comes_about() {
+fn a_sector_has_any_of_its_versions_and_no_mix_of_them() {
     let fates: BTreeSet<_> = (0..400)
         .map(|seed| {
             left(seed, |content, rng| {
@@ -32,9 +32,7 @@ fn every_fate_of_a_sector_comes_about() {
             })
         })
         .collect();
-    for fate in [&b"aaaa"[..], b"bbbb", b"cccc", b"caaa", b"ccca", b"cbbb"] {
-        assert!(fates.contains(fate), "{fate:?} is not among {fates:?}");
-    }
+    assert_eq!(Vec::from_iter(fates), ["aaaa", "bbbb", "cccc"]);
 }
 
 #[test]
@@ -75,7 +73,7 @@ fn what_is_written_during_a_sync_is_not_part_of_it() {
 #[test]
 fn only_what_is_there_takes_up_place() {
     let mut rng = Stream::named(1, "place");
-    let mut content = Content::new(SECTOR, false);
+    let mut content = Content::new(SECTOR, FileSystem::Posix);
     write(&mut content, 1_000_000, b"12345", &mut rng);
     assert_eq!(content.allocated_bytes(), 72, "from the beginning of its chunk");
     assert_eq!(content.unsynced_bytes(), 8);
@@ -88,7 +86,7 @@ fn only_what_is_there_takes_up_place() {
 fn writes_within_a_reservation_need_no_more_space() {
     for seed in 0..200 {
         let mut rng = Stream::named(seed, "reserve");
-        let mut content = Content::new(SECTOR, true);
+        let mut content = Content::new(SECTOR, FileSystem::Ext4);
         for _ in 0..8 {
             write(&mut content, rng.below(0..900), &[7; 30], &mut rng);
             let (from, length) = (rng.below(0..900), rng.below(9..400));
