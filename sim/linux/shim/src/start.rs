@@ -82,6 +82,8 @@ fn print_by_lines() {
     const LINE_BUFFERED: c_int = 1;
     unsafe extern "C" {
         static stdout: *mut u8;
+        // By this name, no sanitizer intercepts it, and so starts too early.
+        #[link_name = "_IO_setvbuf"]
         fn setvbuf(file: *mut u8, buffer: *mut u8, mode: c_int, size: usize) -> c_int;
     }
     // SAFETY: libc is loaded, and its output hasn't been used yet.

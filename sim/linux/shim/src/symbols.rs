@@ -22,6 +22,36 @@ caught: // (number, six arguments): asks the kernel from where it hands calls ba
 "#
 );
 
+// The library's own copies of what the compiler calls. A sanitizer replaces libc's, and would check the library's memory.
+core::arch::global_asm!(
+    r#"
+.hidden memcpy, memmove, strlen
+.globl memcpy, memmove, strlen
+memmove:
+    mov rax, rdi
+    sub rax, rsi
+    cmp rax, rdx
+    jae memcpy
+2:  mov al, [rsi + rdx - 1]
+    mov [rdi + rdx - 1], al
+    dec rdx
+    jnz 2b
+    mov rax, rdi
+    ret
+memcpy:
+    mov rax, rdi
+    mov rcx, rdx
+    rep movsb
+    ret
+strlen:
+    mov rax, -1
+3:  inc rax
+    cmp byte ptr [rdi + rax], 0
+    jne 3b
+    ret
+"#
+);
+
 unsafe extern "C" {
     fn __errno_location() -> *mut c_int;
     fn pthread_setcanceltype(new: c_int, old: *mut c_int) -> c_int;

@@ -21,6 +21,7 @@ mod processes;
 mod real_disks;
 mod refusals;
 mod safety;
+mod sanitizers;
 mod shortcuts;
 mod signals;
 #[path = "../../../tests/common/skip.rs"]

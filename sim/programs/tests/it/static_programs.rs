@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::Command;
 
 /// Compiles a C program.
-fn compile(folder: &Path, source: &str, flags: &[&str]) -> Option<String> {
+pub(crate) fn compile(folder: &Path, source: &str, flags: &[&str]) -> Option<String> {
     let (file, program) = (folder.join("program.c"), folder.join("program"));
     std::fs::write(&file, source).unwrap();
     let compiled = Command::new("cc").args(flags).arg("-o").args([&program, &file]).output().ok()?;

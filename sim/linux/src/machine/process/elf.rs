@@ -26,6 +26,16 @@ pub(crate) struct Executable {
     pub(crate) is_bare: bool,
     /// The loader that the kernel starts for it.
     pub(super) loader: Option<Loader>,
+    /// The library of a sanitizer that it needs, such as `libasan.so.8`.
+    pub(super) sanitizer: Option<String>,
+}
+
+impl Executable {
+    /// What precedes our library in `LD_PRELOAD`. A sanitizer must see the program's calls first, to check their buffers and to
+    /// learn that they order its threads.
+    pub(super) fn first_preload(&self) -> String {
+        self.sanitizer.iter().flat_map(|library| [library, ":"]).collect()
+    }
 }
 
 /// A program's `PT_INTERP`.
@@ -172,7 +182,8 @@ pub(crate) fn look_at(
             let loader = program.loader();
             let is_bare = !loader.as_ref().is_some_and(|loader| loader.path.ends_with(LOADER_NAME));
             // Static programs may lack the note.
-            return Ok(Executable { real, leading, is_go: is_bare || program.is_go(), is_bare, loader });
+            let (is_go, sanitizer) = (is_bare || program.is_go(), program.sanitizer());
+            return Ok(Executable { real, leading, is_go, is_bare, loader, sanitizer });
         };
         let line = String::from_utf8_lossy(line.split(|byte| *byte == b'\n').next().unwrap_or_default())
             .trim()
@@ -202,11 +213,19 @@ struct Segment {
     header: usize,
     kind: usize,
     offset: usize,
+    address: usize,
     bytes: usize,
 }
 
+const LOAD: usize = 1;
+const DYNAMIC: usize = 2;
 const LOADER: usize = 3;
 const NOTE: usize = 4;
+/// The tags of a needed library, and of the table with their names.
+const NEEDED: usize = 1;
+const NAMES: usize = 5;
+/// How the names of the sanitizers' libraries begin, for GCC and Clang.
+const SANITIZERS: [&str; 4] = ["libasan.so", "libtsan.so", "liblsan.so", "libclang_rt."];
 /// glibc's loader.
 const LOADER_NAME: &str = "/ld-linux-x86-64.so.2";
 
@@ -230,7 +249,7 @@ impl<'a> Program<'a> {
         (0..count).map(move |index| {
             let at = table + index * size;
             let of = |field, length| word(self.start, at + field, length);
-            Segment { header: at, kind: of(0, 4), offset: of(8, 8), bytes: of(32, 8) }
+            Segment { header: at, kind: of(0, 4), offset: of(8, 8), address: of(16, 8), bytes: of(32, 8) }
         })
     }
 
@@ -247,6 +266,20 @@ impl<'a> Program<'a> {
         let mut notes = self.segments().filter(|segment| segment.kind == NOTE);
         // A note's owner follows its three numbers.
         notes.any(|segment| self.content(&segment).windows(4).any(|name| name == b"Go\0\0"))
+    }
+
+    /// The library of its sanitizer, which compilers make the first one that it needs.
+    fn sanitizer(&self) -> Option<String> {
+        let entries = self.content(&self.segments().find(|segment| segment.kind == DYNAMIC)?);
+        let value =
+            |tag| entries.chunks(16).find(|entry| word(entry, 0, 8) == tag).map(|entry| word(entry, 8, 8));
+        let address = value(NAMES)?.checked_add(value(NEEDED)?)?;
+        let holder =
+            self.segments().filter(|segment| segment.kind == LOAD && segment.address <= address).last()?;
+        let offset = holder.offset.checked_add(address - holder.address)?;
+        let name = self.content(&Segment { offset, bytes: 256, ..holder });
+        let name = std::ffi::CStr::from_bytes_until_nul(&name).ok()?.to_str().ok()?;
+        SANITIZERS.iter().any(|start| name.starts_with(start)).then(|| name.to_owned())
     }
 
     /// Its loader, unless it is static.

@@ -56,9 +56,9 @@ impl Thread {
             host.say(Line::Error(&refusal.to_string()));
             Errno(libc::ENOEXEC)
         })?;
+        let (file, first) = (self.loadable(&executable)?, executable.first_preload());
         let mut order_text =
-            [self.loadable(&executable)?.as_os_str().as_bytes(), b"\0", &[executable.leading.len() as u8]]
-                .concat();
+            [file.as_os_str().as_bytes(), first.as_bytes(), &[executable.leading.len() as u8]].join(&0);
         for text in &executable.leading {
             order_text.extend(text.bytes().chain([0]));
         }

@@ -99,7 +99,11 @@ pub(crate) fn launch(
     command.envs(&program.environment).env("GLIBC_TUNABLES", "glibc.pthread.rseq=0");
     // The loader would run that library before ours, with the host's system calls.
     command.env_remove("LD_AUDIT");
-    let preload = format!("/proc/self/fd/{LIBRARY_FD}");
+    if executable.sanitizer.is_some() {
+        // As in the shim's `exec.rs`.
+        command.env("LSAN_OPTIONS", "detect_leaks=0");
+    }
+    let preload = format!("{}/proc/self/fd/{LIBRARY_FD}", executable.first_preload());
     let theirs = program.environment.get("LD_PRELOAD").filter(|theirs| !theirs.is_empty());
     command.env("LD_PRELOAD", theirs.map_or(preload.clone(), |theirs| format!("{preload}:{theirs}")));
     command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());

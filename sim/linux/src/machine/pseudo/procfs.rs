@@ -283,10 +283,10 @@ impl Process {
 
     /// The environment that the program was started with.
     fn environment(&self) -> String {
-        let hidden = format!("LD_PRELOAD=/proc/self/fd/{}", crate::machine::process::launch::LIBRARY_FD);
+        let hidden = format!("/proc/self/fd/{}", crate::machine::process::launch::LIBRARY_FD);
         let mut all = String::new();
         for entry in self.machines("environ").split_terminator('\0') {
-            match entry.strip_prefix(&*hidden) {
+            match entry.strip_prefix("LD_PRELOAD=").and_then(|all| Some(all.split_once(&*hidden)?.1)) {
                 Some("") => {}
                 Some(theirs) => all += &format!("LD_PRELOAD={}\0", theirs.trim_start_matches(':')),
                 None if entry == "GLIBC_TUNABLES=glibc.pthread.rseq=0" => {}
