@@ -463,7 +463,11 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
         Exit::Violation
     } else if summary.lost > 0 || finished.unwritten {
         Exit::Usage
-    } else if summary.without_fault == summary.runs || is_doubted || summary.nothing_served > 0 || summary.errors > capped {
+    } else if summary.without_fault == summary.runs
+        || is_doubted
+        || summary.nothing_served > 0
+        || summary.errors > capped
+    {
         Exit::NothingRan
     } else if how.is_strict && finished.is_weak {
         Exit::Undecided
