@@ -91,7 +91,7 @@ impl Pipeline {
             ("crash-after-write", "written", 1, "1s..3s", crash.clone()),
             ("crash-after-commit", "committed", 1, "1s..3s", crash.clone()),
             ("crash-after-acknowledgement", "acknowledged", 1, "1s..3s", crash.clone()),
-            ("stop-of-consumer", "delivered", 3, "2s..8s", format!("graceful-stop = {here}")),
+            ("stop-of-consumer", "delivered", 3, "11s..15s", format!("graceful-stop = {here}")),
             ("crash-of-a-program", "delivered", 4, "2s..8s", format!("crash = {}", one_of(&self.programs))),
             ("slow-consumer", "written", 3, "8s..50s", format!("pause = {here}")),
             (

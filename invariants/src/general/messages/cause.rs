@@ -179,8 +179,13 @@ impl Troubles {
         message.steps(hops).filter(|step| self.is_of(&effect.consumer, &step.party))
     }
 
-    /// When the consumers of `effect` got past `message`, and when they last got further at all.
-    fn progress(&self, ledger: &Ledger, message: &Message, effect: &Effect) -> (Option<u64>, u64) {
+    /// When the consumers of `effect` got past `message`, which the broker has at this `rank`, and when they last got further at all.
+    fn progress(
+        &self,
+        ledger: &Ledger,
+        (message, rank): (&Message, u64),
+        effect: &Effect,
+    ) -> (Option<u64>, u64) {
         let all = self.progress.get_or_init(|| {
             let mut all = Progress::new();
             for one in ledger.messages.values() {
@@ -199,9 +204,8 @@ impl Troubles {
             listed_roles(&effect.consumer)
                 .filter_map(|role| all.get(&(message.topic.clone(), role.to_owned())))
         };
-        let next = |own: &Vec<(u64, u64)>| {
-            Some(own.get(own.partition_point(|(number, _)| *number <= message.number))?.1)
-        };
+        let next =
+            |own: &Vec<(u64, u64)>| Some(own.get(own.partition_point(|(number, _)| *number <= rank))?.1);
         (own().filter_map(next).min(), own().filter_map(|own| Some(own.last()?.1)).max().unwrap_or(0))
     }
 
@@ -244,7 +248,12 @@ impl Troubles {
         if let Some(cause) = self.dropper(effect, message, now_ns) {
             return Loss::Failure(cause);
         }
-        let (passed_ns, progress_ns) = self.progress(ledger, message, effect);
+        let kept_ns = message.last(&[Hop::Confirmed]).unwrap_or(sent).at_ns;
+        // A fault may have held it back, so that later messages reached the broker first.
+        let is_earlier = |one: &&Message| one.steps.first().is_some_and(|step| step.at_ns <= kept_ns);
+        let overtaking = ledger.messages.range(message.number..).map(|(_, one)| one).take_while(is_earlier);
+        let rank = overtaking.last().map_or(message.number, |one| one.number);
+        let (passed_ns, progress_ns) = self.progress(ledger, (message, rank), effect);
         if !message.has(&[Hop::Confirmed]) && deliveries.is_empty() {
             match self.unconfirmed(ledger, message, sent) {
                 // Like a confirmed one, it may be waiting in the broker.
@@ -253,11 +262,10 @@ impl Troubles {
                 None => {}
             }
         }
-        let kept_ns = message.last(&[Hop::Confirmed]).unwrap_or(sent).at_ns;
         let broker = passed_ns.and_then(|passed_ns| self.exit(&flow.broker, kept_ns, passed_ns));
         // These keep what they have delivered until the consumer asks for it again.
         let waits_for_claim = matches!(flow.channel, Channel::Stream | Channel::List);
-        let poison = open_poison(ledger, message);
+        let poison = open_poison(ledger, &message.topic, rank);
         Loss::Failure(match (deliveries.last(), broker) {
             _ if passed_ns.is_none() && progress_ns + SERVED_WITHIN_NS > now_ns => return Loss::Backlog,
             _ if passed_ns.is_none() && poison.is_some() => Cause::Halted(poison),
@@ -319,13 +327,13 @@ impl Troubles {
     }
 }
 
-/// The name of the last poison before `message` that is delivered and never settled.
-fn open_poison(ledger: &Ledger, message: &Message) -> Option<String> {
+/// The name of the last poison of `topic` up to `rank` that is delivered and never settled.
+fn open_poison(ledger: &Ledger, topic: &str, rank: u64) -> Option<String> {
     let is_open = |one: &&Message| {
-        one.topic == message.topic
+        one.topic == topic
             && one.has(&[Hop::Delivered])
             && !one.has(&[Hop::Acknowledged, Hop::Rejected, Hop::SetAside])
     };
-    let earlier = ledger.poison.iter().filter(|number| **number < message.number);
+    let earlier = ledger.poison.iter().filter(|number| **number <= rank);
     earlier.filter_map(|number| ledger.messages.get(number)).rfind(is_open).map(|poison| poison.name.clone())
 }

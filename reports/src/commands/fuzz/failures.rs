@@ -29,17 +29,19 @@ pub(super) fn failure(program: &Program, one: &fuzz::Failure, started: &Started,
     if let (Some(file), Some((stored, _))) = (&file, run.as_ref().and_then(|run| run.run.as_ref())) {
         reproduce::keep_origin(file, stored);
     }
+    // Only the stored run has the evidence.
+    let stored = run.as_ref().and_then(|run| run.run.as_ref());
+    let story = stored.zip(one.broken.first()).and_then(|((_, summary), (root, _))| {
+        let broken = summary.violations.iter().find(|broken| broken.fingerprint == root.fingerprint)?;
+        Some(crate::run::messages::story(broken).to_vec())
+    });
     let trouble = one.trouble.clone().unwrap_or_default();
     Failure {
         target: batch::target(&one.first),
         file: github::file(&one.first.scenario, file.as_deref()),
         laws: one.laws().map(str::to_owned).collect(),
         message: one.broken.first().map_or(trouble, |(root, _)| root.message.clone()),
-        story: one
-            .broken
-            .first()
-            .map(|(root, _)| crate::run::messages::story(root).to_vec())
-            .unwrap_or_default(),
+        story: story.unwrap_or_default(),
         cause: match &one.first.strike {
             Some(strike) => strike.faults.clone(),
             None => run.as_ref().map(|run| cause(&run.plan, program.stack.as_ref())).unwrap_or_default(),

@@ -5,6 +5,7 @@ use super::learn::Flow;
 use crate::clock::now;
 use decode::broker::{Event, Outcome};
 use sim::fault::{self, message};
+use sim::rng::Stream;
 use sim::stack::Deployment;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -22,6 +23,7 @@ pub(super) struct Aims {
     turns: Vec<(BTreeSet<String>, String)>,
     /// The seed decides who is first.
     first: u64,
+    rng: Option<Stream>,
     /// The number of the plan's faults.
     faults: u64,
     /// No step triggers a fault before this time.
@@ -41,6 +43,7 @@ impl Aims {
         Self {
             turns: turns.collect(),
             first: sim::node::stream("aims").below(0..1 << 16),
+            rng: Some(sim::node::stream("steps")),
             faults: plan.faults.len() as u64,
             calm_from: now().max(Duration::from_nanos(plan.disk.warm_ns)),
             last_start: Duration::from_nanos(
@@ -82,6 +85,8 @@ impl Aims {
                 message::ACKNOWLEDGED
             }
             What::Broker(..) | What::Poison(..) | What::Door(_) => return,
+            // Otherwise each fault would hit the first write of a message.
+            _ if self.rng.as_mut().is_some_and(|rng| rng.chance(0.5)) => return,
             What::Write(_) => message::WRITTEN,
             What::Commit(_) => message::COMMITTED,
         };

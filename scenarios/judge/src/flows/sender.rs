@@ -176,10 +176,10 @@ pub(super) async fn poison(follower: &RefCell<Follower>, flows: &[Flow]) {
         };
         let (index, limit) = (follower.borrow().trail.messages.len(), now() + POISON_WAIT);
         let is_passed = || follower.borrow().trail.is_passed(index);
-        if send(follower, &door, (&sent.destination, partition), content, Some(name)).await {
-            while !is_passed() && now() < limit {
-                sleep(SAMPLE_PAUSE / 2).await;
-            }
+        // The broker may have it without a confirmation too.
+        send(follower, &door, (&sent.destination, partition), content, Some(name)).await;
+        while !is_passed() && now() < limit {
+            sleep(SAMPLE_PAUSE / 2).await;
         }
         if now() >= limit.min(end) || fault::are_over() {
             break;

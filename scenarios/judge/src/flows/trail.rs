@@ -168,9 +168,9 @@ impl Trail {
     pub(super) fn is_passed(&self, index: usize) -> bool {
         let partition = |message: &Message| message.places.first().and_then(|place| place.partition);
         let Some(own) = self.messages.get(index) else { return true };
-        let mut later = self.messages[index + 1..]
-            .iter()
-            .filter(|one| one.topic == own.topic && partition(one) == partition(own));
+        let mut later = self.messages[index + 1..].iter().filter(|one| {
+            one.topic == own.topic && (own.places.is_empty() || partition(one) == partition(own))
+        });
         own.is_finished || later.any(|one| one.is_finished || one.is_written)
     }
 
