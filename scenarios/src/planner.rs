@@ -82,7 +82,6 @@ pub(crate) fn plain(
         settings.entry(name).or_insert(value);
     }
     let system = System::new(&settings, &nodes);
-    reread(&mut settings, &system);
     make_portable(&mut settings, &system, stack);
     let prey = Prey::of(&nodes, &system);
     let from = Draw {
@@ -232,15 +231,6 @@ fn apply(
     Ok(())
 }
 
-/// Turns on the final reads of logs, and of the transactions of a cluster.
-fn reread(settings: &mut BTreeMap<String, String>, system: &System) {
-    let setting = |name: &str| settings.get(name).map_or("", String::as_str);
-    let has_replicas = has_replicas(system) || setting("workload.target").contains(',');
-    if system.workload.rereads || has_replicas && !["", "none"].contains(&setting("workload.isolation")) {
-        settings.entry("workload.reread".to_owned()).or_insert_with(|| "true".to_owned());
-    }
-}
-
 fn has_replicas(system: &System) -> bool {
     // Numbered roles may be anything.
     let is_replicated = |set: &Replicas| set.nodes.len() > set.roles.len() || set.basis == Basis::Declared;
@@ -248,7 +238,7 @@ fn has_replicas(system: &System) -> bool {
     system.replicas.iter().filter(runs_programs).any(is_replicated)
 }
 
-/// Keeps the host's folders from the programs of a cluster. A plan without this setting replays with them in sight.
+/// Keeps the host's folders from the programs of a cluster.
 fn make_portable(settings: &mut BTreeMap<String, String>, system: &System, stack: &dyn Stack) {
     // The baselines of an application name its plans.
     if !system.workload.is_application() && has_replicas(system) && stack.setting(PORTABLE).is_some() {

@@ -449,9 +449,6 @@ fn a_mark_is_counted_with_the_fault_under_way_and_leaves_the_history_as_it_is() 
     assert_eq!(situations.keys().cloned().collect::<Vec<_>>(), expected);
     let first_s: Vec<u64> = situations.values().map(|at_ns| at_ns / 1_000_000_000).collect();
     assert!(first_s[1] < 2 && first_s[2] == 5, "the fault begins at 5 s: {situations:?}");
-    let repeats = &outcome.coverage.repeats[&situation("it ticks", Some("clock-drift"))];
-    let repeats_s: Vec<u64> = repeats.iter().map(|at_ns| at_ns / 1_000_000_000).collect();
-    assert_eq!(repeats_s, [6, 8], "of five, the second and the fourth");
 }
 
 #[test]

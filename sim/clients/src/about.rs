@@ -10,6 +10,9 @@ use std::pin::Pin;
 /// What the replicas hold, once they have answered.
 pub(super) type Readings<'a> = Pin<Box<dyn Future<Output = Vec<Reading>> + Send + 'a>>;
 
+/// Returns the value of a setting.
+pub(super) type Setting<'a> = &'a dyn Fn(&str) -> String;
+
 /// A protocol's properties. Those that laws and the planner need are in its [`Workload`](sim::description::Workload).
 pub(super) struct About {
     /// Its name in scenarios, and as the scheme of a URL.
@@ -32,7 +35,7 @@ pub(super) struct About {
     pub(super) settings: &'static [&'static str],
     pub(super) repertoire: &'static Repertoire,
     /// What a seed may draw beside operations and options, given the values of settings.
-    pub(super) choices: fn(&dyn Fn(&str) -> String) -> Vec<Choice>,
+    pub(super) choices: fn(Setting<'_>) -> Vec<Choice>,
     /// Reads the log or the revisions of each replica in the end. The [agents](super::agent) read keys.
     pub(super) read_replicas: Option<for<'a> fn(&'a Settings) -> Readings<'a>>,
     /// Reads the copies of those logs.

@@ -105,7 +105,7 @@ impl Product {
             clock_drift_parts_per_million: 0.0,
         };
         let servers = (1..=3).map(|number| node(format!("server-{number}"), "server"));
-        let settings = self.settings.iter().chain(&[("workload.reread", "true")]);
+        let settings = self.settings.iter();
         let mut plan = Plan {
             version: PLAN_VERSION,
             stack: "planted".to_owned(),

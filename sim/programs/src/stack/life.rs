@@ -23,7 +23,7 @@ thread_local! {
 pub(super) async fn run(program: Program, process: Process) {
     let (deployment, role) = (&process.deployment, &process.node.role);
     let option = |key| deployment.program(role, key).unwrap_or_default();
-    let start = Start::of(&process);
+    let (start, runs_once) = (Start::of(&process), deployment.runs_once(role));
     container::stop_grace(deployment, role).into_iter().for_each(node::set_stop_grace);
     connect(&process);
     let running = linux::aliases::Running::new(&process.node.name);
@@ -41,7 +41,6 @@ pub(super) async fn run(program: Program, process: Process) {
     }
     let program = crate::rotation::follow(program, &process);
     linux::aliases::publish(deployment);
-    let runs_once = deployment.runs_once(role);
     let probe = Probe::of(deployment, role, LIVENESS).ok().flatten().filter(|_| !runs_once);
     let _probing = probe.map(|probe| sim::task::spawn(probe.watch()));
     let _readiness = crate::readiness::watch(deployment, role);
