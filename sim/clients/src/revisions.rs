@@ -1,7 +1,8 @@
 //! What the clients of stores with revisions record beside their data, and their wait for leases to expire.
 
 use super::Trouble;
-use super::settings::Endpoint;
+use super::patience::Patience;
+use super::settings::{Endpoint, Settings};
 use sim::history::{Condition, Fact, Id, Version};
 use sim::node::record;
 use sim::time::Instant;
@@ -18,8 +19,8 @@ struct Shared {
     counts: BTreeSet<(String, u64, u64)>,
     /// By key, its short lease and the length of that.
     expiring: BTreeMap<String, (u64, Duration)>,
-    /// By replica, its first final read.
-    first_read: BTreeMap<String, Instant>,
+    /// By replica, since when the final reads have waited for such keys.
+    waits: BTreeMap<String, (Instant, Patience)>,
 }
 
 thread_local! {
@@ -69,19 +70,28 @@ pub(super) fn expect_expiry(key: &str, lease: u64, length: Duration) -> bool {
 }
 
 /// The facts for those of a replica's final `versions` that should have expired. A new leader starts each lease anew, so the wait
-/// begins with the replica's first final read. It lasts for twice the lease, and `patience`.
+/// begins with the replica's first final read. They are late after twice the lease and `workload.converge`.
 ///
 /// # Errors
 /// While that wait isn't over.
-pub(super) fn lapses(replica: &str, versions: &[Version], patience: Duration) -> Result<Vec<Fact>, Trouble> {
-    SHARED.with_borrow_mut(|shared| {
-        let waited = shared.first_read.entry(replica.to_owned()).or_insert_with(Instant::now).elapsed();
+pub(super) fn lapses(replica: &str, versions: &[Version], settings: &Settings) -> Result<Vec<Fact>, Trouble> {
+    SHARED.with_borrow_mut(|Shared { expiring, waits, .. }| {
+        let left = Vec::from_iter(versions.iter().filter_map(|version| expiring.get(&version.key).copied()));
+        let Some(due) = left.iter().map(|(_, length)| *length * 2).max() else {
+            if let Some((_, patience)) = waits.remove(replica) {
+                patience.record(&format!("the leases expired on {replica}"), patience.late_by());
+            }
+            return Ok(Vec::new());
+        };
+        let (begun, patience) = waits.entry(replica.to_owned()).or_insert_with(|| {
+            sim::stack::prolong_drain(due + settings.converge);
+            (Instant::now(), Patience::new(settings))
+        });
+        let waited = begun.elapsed();
+        if waited < due || !patience.is_spent(waited.saturating_sub(due)) {
+            return Err(Trouble::unavailable("a lease hasn't expired yet"));
+        }
         let waited_ns = u64::try_from(waited.as_nanos()).unwrap_or(u64::MAX);
-        let left = versions.iter().filter_map(|version| shared.expiring.get_key_value(&version.key));
-        left.map(|(key, (lease, length))| match waited > 2 * *length + patience {
-            true => Ok(Fact::Lapse { lease: *lease, waited_ns }),
-            false => Err(Trouble::unavailable(format!("`{key}` hasn't expired yet"))),
-        })
-        .collect()
+        Ok(left.into_iter().map(|(lease, _)| Fact::Lapse { lease, waited_ns }).collect())
     })
 }

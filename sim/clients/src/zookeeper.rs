@@ -16,7 +16,6 @@ use session::{Change, Conflict, Node, Session};
 use sim::history::{Condition, Fact, Id, Refusal, Version};
 use sim::node::record;
 use std::cell::Cell;
-use std::time::Duration;
 
 pub(super) const ABOUT: About = About {
     has_sessions: true,
@@ -168,8 +167,8 @@ impl Connection {
         Ok((zxid, node))
     }
 
-    /// All nodes of this server, at one moment after the last write. It waits with `patience` for abandoned sessions to expire.
-    async fn contents(&mut self, patience: Duration) -> Result<Vec<Fact>, Trouble> {
+    /// All nodes of this server, at one moment after the last write.
+    async fn contents(&mut self, settings: &Settings) -> Result<Vec<Fact>, Trouble> {
         self.session.sync().await?;
         let (begun, _) = self.session.get(&[""], false).await?.swap_remove(0);
         let mut keys = self.session.keys().await?;
@@ -187,7 +186,7 @@ impl Connection {
         }
         let versions = keys.iter().zip(nodes).filter_map(|(key, (_, node))| Some(self.version(key, &node?)));
         let (id, versions) = (mix::next_id(), Vec::from_iter(versions));
-        let mut facts = revisions::lapses(&self.endpoint.node, &versions, patience)?;
+        let mut facts = revisions::lapses(&self.endpoint.node, &versions, settings)?;
         facts.extend([invocation(id, &self.endpoint, "get *"), self.viewed(id, "*", begun, versions)]);
         Ok(facts)
     }
@@ -197,8 +196,7 @@ impl Connection {
 pub(super) async fn read_replicas(settings: &Settings) -> Vec<Reading> {
     let mut readings = Vec::new();
     for endpoint in &settings.replicas {
-        let contents =
-            async { Connection::open(settings, endpoint).await?.contents(settings.converge).await };
+        let contents = async { Connection::open(settings, endpoint).await?.contents(settings).await };
         readings.push(Reading::of(&endpoint.node, contents).await);
     }
     readings

@@ -21,6 +21,7 @@ const LONG: Duration = Duration::from_secs(15);
 /// A watch that lacks a change asks its member this often whether that has it, and gives up the second time that it does.
 const PROBE_AFTER: Duration = Duration::from_secs(6);
 const PROBES: u32 = 2;
+const POLL: Duration = Duration::from_millis(100);
 
 /// A watch on a connection of its own. The gateway sends each answer as a line in the chunks of one response.
 struct Watch {
@@ -208,7 +209,7 @@ impl Connection {
         else {
             return Err(Trouble::unavailable(format!("at revision {now}, it lacks the last write")));
         };
-        let mut facts = revisions::lapses(&self.endpoint.node, &versions, self.settings.converge)?;
+        let mut facts = revisions::lapses(&self.endpoint.node, &versions, &self.settings)?;
         facts.extend([
             invocation(id, &self.endpoint, "get *, serializable"),
             self.viewed(id, "*", now, versions),
@@ -238,7 +239,8 @@ pub(crate) async fn read_replicas(settings: &Settings) -> Vec<Reading> {
     while begun.elapsed() < longest
         && known(|it| it.behind.values().any(|faults| *faults == sim::fault::ended()))
     {
-        sleep(Duration::from_millis(100)).await;
+        sim::stack::prolong_drain(POLL);
+        sleep(POLL).await;
     }
     known(|it| it.behind.clear());
     let mut readings = Vec::new();

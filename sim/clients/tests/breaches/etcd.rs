@@ -18,6 +18,7 @@ pub(crate) const PRODUCT: Product = Product {
     settings: &[
         ("workload.client", "etcd"),
         ("workload.keys", "3"),
+        ("workload.converge", "3s"),
         ("workload.operations", "delete transaction range history watch progress lease compact"),
     ],
     serve: |process, breach| Box::pin(Server { breach, is_third: process.node.name == "server-3" }.serve()),

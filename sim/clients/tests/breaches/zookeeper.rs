@@ -14,6 +14,7 @@ pub(crate) const PRODUCT: Product = Product {
     settings: &[
         ("workload.client", "zookeeper"),
         ("workload.keys", "2"),
+        ("workload.converge", "3s"),
         ("workload.operations", "delete multi compare ephemeral watch"),
     ],
     serve: |process, breach| Box::pin(serve(breach, process.node.name == "server-3")),
