@@ -29,10 +29,9 @@ impl Thread {
             for entry in fs::read_dir(real).into_iter().flatten().flatten() {
                 let name = entry.file_name();
                 let child = super::paths::join(path, &text_of(name.as_bytes()));
-                if !disk.is_hidden(&child)
-                    && !(is_project && sim::host::is_own_folder(&entry.path()))
-                    && let Ok(file) = entry.metadata()
-                {
+                let is_left_out =
+                    disk.is_hidden(&child) || is_project && sim::host::is_own_folder(&entry.path());
+                if !is_left_out && let Ok(file) = entry.metadata() {
                     names.insert(name.as_bytes().to_vec(), (file.ino(), file.mode()));
                 }
             }

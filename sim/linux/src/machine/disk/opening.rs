@@ -67,14 +67,7 @@ impl Thread {
             }
             Resolved::Machine(real) if !writes => return self.open_for_reading(real, flags),
             Resolved::Machine(real) if real.is_dir() => return Err(Errno(libc::EISDIR)),
-            Resolved::Machine(real) => {
-                self.check_access(&real, libc::W_OK)?;
-                let path = self.copy_up(&real)?;
-                if flags & libc::O_TRUNC == 0 && self.lower().may_have_data(&real) {
-                    volume::warn_of_host_data(&path);
-                }
-                path
-            }
+            Resolved::Machine(real) => self.copy_for_writing(&real, flags)?,
             Resolved::Nothing(found) => {
                 // A link may lead to a simulated file.
                 if found != path
@@ -160,6 +153,16 @@ impl Thread {
             self.insert(descriptor as i32, open, flags & libc::O_CLOEXEC != 0);
         }
         Ok(Reply::Answer(descriptor))
+    }
+
+    /// Copies the machine's file `real` to the disk, since it is opened for writing. Returns its path there.
+    fn copy_for_writing(&self, real: &Path, flags: i32) -> Answer<String> {
+        self.check_access(real, libc::W_OK)?;
+        let path = self.copy_up(real)?;
+        if flags & libc::O_TRUNC == 0 && self.lower().may_have_data(real) {
+            volume::warn_of_host_data(&path);
+        }
+        Ok(path)
     }
 
     /// Opens a file, in the program and here. It is created if it `is_new`, or with `O_TMPFILE`. If that is certain to succeed,
