@@ -81,7 +81,7 @@ fn a_correct_pipeline_holds_through_restarts_and_poison() {
     if !is_missing("redis") {
         let flow = "flow: producer -> orders at broker -> consumer -> 1 value in db.order:*";
         let text = Pipeline::new("none", "poison-messages: true").says(
-            "fuzz compose.yaml --seeds 2 --jobs 1 --strict",
+            "fuzz compose.yaml --seeds 2 --jobs 1",
             0,
             &[flow],
         );

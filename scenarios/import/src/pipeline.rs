@@ -102,7 +102,13 @@ impl Pipeline {
                 format!("cut = {{ from = {here}, to = {brokers}, both-ways = true }}"),
             ),
             ("crash-of-producer", "confirmed", 5, "1s..3s", crash),
-            ("late-confirmation", "sent", 6, "3s..20s", format!("cut = {{ from = {brokers}, to = {here} }}")),
+            (
+                "late-confirmation",
+                "sent",
+                6,
+                "3s..20s",
+                format!("cut = {{ from = {brokers}, to = {here}, both-ways = false }}"),
+            ),
             ("crash-of-broker", "delivered", 7, "1s..5s", format!("crash = {}", one_of(&self.brokers))),
             (
                 "shared-power-loss",

@@ -126,10 +126,13 @@ fn set_aside(trail: &Trail, flow: &Flow, look: &Look, lacking: &BTreeSet<usize>)
     places.into_iter().map(hop).collect()
 }
 
+/// The least and the greatest of some numbers.
+type Bounds = (f64, f64);
+
 /// The values of the messages that have had an effect. A consumer may drop others on purpose, such as refunds or large amounts.
 struct Successes<'a> {
     /// By path, its values if there are few, and their range if they are numbers.
-    paths: BTreeMap<&'a str, (BTreeSet<&'a str>, Option<(f64, f64)>)>,
+    paths: BTreeMap<&'a str, (BTreeSet<&'a str>, Option<Bounds>)>,
     count: usize,
     last_ns: u64,
 }
