@@ -4,6 +4,7 @@
 mod accepted;
 mod conditions;
 mod declared;
+mod doubts;
 mod files;
 mod noise;
 mod past;

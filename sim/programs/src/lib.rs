@@ -22,9 +22,9 @@ mod formation;
 mod health;
 #[cfg(not(live))]
 pub mod images;
-// The only module that imports the judge.
 #[cfg(not(live))]
 mod jobs;
+// The only module that imports the judge.
 #[cfg(not(live))]
 #[cfg_attr(hogwash_lean, path = "lean/judging.rs")]
 mod judging;

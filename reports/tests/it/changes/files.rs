@@ -93,3 +93,12 @@ fn a_further_unsynced_file_and_finer_times_in_names_lose_no_sync_and_double_noth
     let text = project.run(&format!("{edit}; {WORSE}"), 0, &["anything worse? not in"]);
     assert!(!text.contains("no longer syncs") && !text.contains("sent twice"), "{text}");
 }
+
+#[test]
+#[ignore = "slow: it rehearses changes"]
+fn a_journal_that_stays_open_must_stay_synced_even_if_its_write_cant_be_repeated() {
+    needs_programs!();
+    let Some(project) = Project::new(&PAGES.replace("pages", "journal")) else { return };
+    let words = ["Can it roll out? no. POST /owner no longer syncs its files in files:/data/owners.log"];
+    project.run(&format!("sed -i '/os.fsync/d' app.py; {WORSE}"), 1, &words);
+}

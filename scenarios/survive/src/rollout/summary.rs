@@ -104,6 +104,7 @@ impl Summary {
         let (fatal, mild): (Vec<_>, Vec<_>) =
             crate::finding::findings(failures).into_iter().partition(|finding| finding.severity.fails());
         let doubts = || worse.iter().flat_map(|tally| &tally.doubts);
+        let mut removals = None;
         let Some((_, first)) = self.answers.iter_mut().find(|(label, _)| label == ROLLS_OUT) else { return };
         if let Some(finding) = fatal.first().filter(|_| !first.starts_with("no.")) {
             *first = format!("no. {}", finding.headline);
@@ -113,10 +114,10 @@ impl Summary {
             self.scope
                 .extend(worse.as_ref().is_some_and(Tally::is_open).then_some(Qualification::WithoutFaults));
             self.scope.extend(doubts().next().map(|_| Qualification::NotJudged));
-            let doubts = doubts().map(|(why, question)| format!("if {question}: {why}"));
-            let lines = doubts.chain(reach.removals());
-            self.answers.extend(lines.map(|line| (NOT_JUDGED.to_owned(), sim::text::harmless(&line))));
+            removals = reach.removals();
         }
+        let open = doubts().map(|(why, question)| format!("if {question}: {why}")).chain(removals);
+        self.answers.extend(open.map(|line| (NOT_JUDGED.to_owned(), sim::text::harmless(&line))));
         self.answers.extend(mild.iter().map(|finding| (WARNING.to_owned(), finding.headline.clone())));
         self.reach = reach;
         self.worse = worse;

@@ -1,0 +1,6 @@
+POST http://localhost:8000/owner
+{"name": "alice"}
+HTTP 201
+
+GET http://localhost:8000/owner
+HTTP 200
