@@ -343,3 +343,18 @@ fn a_doubled_row_with_a_sent_value_fails_unless_it_may_be_a_session() {
         project.run(script, code, &["now adds to db.orders again if it is sent twice"]);
     }
 }
+
+#[test]
+#[ignore = "slow: it rehearses changes"]
+fn a_worker_that_polls_seldom_is_blamed_for_no_race_and_its_steps_are_still_tried() {
+    needs_programs!();
+    if crate::survive::is_missing("postgres") {
+        return;
+    }
+    let Some(project) = Project::new(r#"rm -r ./*; cp "$CONTACTS"/../../changes/receipts/* ."#) else {
+        return;
+    };
+    let survive = "hogwash survive --from HEAD --no-lines --jobs 1 --only crashes --all";
+    let words = ["anything worse? not in", "worker crashes"];
+    project.run(&format!("sed -i 's/^POLL = 2/POLL = 30/' app.py; {survive}"), 0, &words);
+}

@@ -84,8 +84,15 @@ async fn race_all(
         }
         let holds = script.exchanges[index].path.iter().filter(|step| step.is_write && !step.is_background);
         let request = pass.request(script, index);
-        let mut race = Race { rig: &mut examiner.rig, unit, request, holds: holds.count().min(HOLDS_MAX) };
-        match race.of_versions(next).await {
+        let holds = holds.count().min(HOLDS_MAX);
+        let mut race = Race { rig: &mut examiner.rig, unit, request, holds, job_time: Duration::ZERO };
+        let mut found = race.of_versions(next).await;
+        // A slow worker may have done the jobs in the race, and not yet in the references.
+        if script.exchanges[index].has_job() && found.as_ref().is_some_and(|wrong| !wrong.is_empty()) {
+            race.job_time = crate::settings::within(&race.rig.application.deployment);
+            found = race.of_versions(next).await;
+        }
+        match found {
             Some(wrong) => all.extend(wrong.into_iter().map(|(column, words)| ((index, column), words))),
             None => untried.push(index),
         }
@@ -99,6 +106,8 @@ struct Race<'a> {
     unit: usize,
     request: HttpRequest,
     holds: usize,
+    /// The least time that its jobs get.
+    job_time: Duration,
 }
 
 impl Race<'_> {
@@ -179,7 +188,7 @@ impl Race<'_> {
 
     async fn columns(&self) -> Option<Columns> {
         let application = &self.rig.application;
-        application.until_quiet(Code::AnyVersion.margin() + application.job_delay).await;
+        application.until_quiet(Code::AnyVersion.margin() + application.job_delay.max(self.job_time)).await;
         let all = tables::columns(application, &tables::read(application).await.ok()?);
         let column = |name: String| {
             let values = all.at(&name);
