@@ -303,6 +303,8 @@ impl Lab {
 
 #[cfg(test)]
 mod tests {
+    use super::{Change, Entry, Part, altered};
+
     #[test]
     fn a_text_that_selects_the_column_of_another_value_is_no_data() {
         use crate::stores::{changes, tests::table};

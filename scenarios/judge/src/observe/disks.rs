@@ -37,6 +37,11 @@ impl Application {
         self.is_compared().then(|| self.wire.borrow().local.borrow().files.synced(since_ns))
     }
 
+    /// The `early` ones, and those that have changed only since, as a job's files do.
+    pub(super) fn with_later_syncs(&self, early: files::SyncedFiles, since_ns: u64) -> files::SyncedFiles {
+        self.synced_files(since_ns).into_iter().flatten().chain(early).collect()
+    }
+
     /// From now on, only the `earlier` folders count, and those in which `exchanges` leave something. All others have temporary files or programs.
     pub(super) fn learn_files(&mut self, exchanges: &mut [Exchange], earlier: BTreeMap<String, bool>) {
         let local = self.wire.borrow().local.clone();

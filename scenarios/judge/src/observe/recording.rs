@@ -323,9 +323,7 @@ impl<'a> Recorder<'a> {
         let server = application.wire.borrow().server.clone();
         sim::time::sleep(label.timer).await;
         let may_write = self.until_done(&request, answered).await;
-        if let Some((synced, later)) = label.synced.as_mut().zip(application.synced_files(sent_ns)) {
-            later.into_iter().for_each(|(file, part)| _ = synced.entry(file).or_insert(part));
-        }
+        label.synced = label.synced.take().map(|early| application.with_later_syncs(early, sent_ns));
         let path = application.path(0, answered);
         let before = self.state.clone();
         if may_write {
