@@ -294,12 +294,7 @@ impl Channel {
             Purpose::Return { reason } => self.messages.returns(&route, &content, &reason, out),
             Purpose::Publish { is_mandatory } => {
                 let (sequence, is_transactional) = (self.published, self.is_transactional);
-                let mode = Mode {
-                    sequence,
-                    is_transactional,
-                    is_mandatory,
-                    is_persistent: properties.is_persistent,
-                };
+                let mode = Mode { sequence, is_transactional, is_mandatory };
                 self.messages.publish(route, content, mode, out);
             }
             Purpose::Deliver { consumer, tag, is_redelivery } => {

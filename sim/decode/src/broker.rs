@@ -108,17 +108,6 @@ impl fmt::Display for Place {
     }
 }
 
-/// The confirmation that a producer asks for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Confirmation {
-    /// None: `acks=0`, AMQP without confirms or a transaction, or NATS without a reply subject.
-    None,
-    /// Kafka's `acks=1`, for which no replica needs the message.
-    Leader,
-    /// The strongest that the protocol has.
-    Full,
-}
-
 /// A message on its way to the broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Sent {
@@ -128,10 +117,8 @@ pub struct Sent {
     pub destination: Destination,
     /// What it holds.
     pub content: Content,
-    /// The answer that its producer asks for.
-    pub confirmation: Confirmation,
-    /// The broker needn't store it: AMQP without `delivery_mode=2`, or a channel of Redis.
-    pub is_transient: bool,
+    /// False with Kafka's `acks=0`, AMQP without confirms or a transaction, NATS without a reply subject, and Redis's channels.
+    pub asks_confirmation: bool,
     /// The number of its transaction.
     pub transaction: Option<u64>,
 }
@@ -143,14 +130,11 @@ pub struct Delivered {
     pub number: u64,
     /// Where its producer sent it.
     pub source: Destination,
-    /// The consumers that share such messages: AMQP's queue, Redis's group, JetStream's consumer, or a queue group
-    /// of NATS. Kafka names the group only in a commit.
-    pub group: Option<String>,
     /// What it holds.
     pub content: Content,
     /// Its place, if it comes from a log.
     pub place: Option<Place>,
-    /// The broker keeps it for this group until it is settled.
+    /// The broker keeps it until it is settled.
     pub needs_acknowledgement: bool,
     /// The broker says that it has delivered it before. Kafka and lists never say so.
     pub is_redelivery: bool,
@@ -163,8 +147,6 @@ pub struct Settled {
     pub which: Which,
     /// What becomes of them.
     pub outcome: Outcome,
-    /// As in [`Delivered::group`].
-    pub group: Option<String>,
     /// The number of its transaction.
     pub transaction: Option<u64>,
 }

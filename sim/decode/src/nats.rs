@@ -4,7 +4,7 @@ mod jetstream;
 
 pub(crate) use jetstream::Consumers;
 
-use crate::broker::{Confirmation, Content, Delivered, Destination, Event, Outcome, Sent, Settled, Which};
+use crate::broker::{Content, Delivered, Destination, Event, Outcome, Sent, Settled, Which};
 use crate::context::remember;
 use crate::input::Input;
 use crate::text::{MAX_TEXT, lossy};
@@ -16,8 +16,6 @@ use std::collections::BTreeMap;
 /// The line before a message's bytes.
 struct Head {
     subject: String,
-    /// Only a server names it.
-    subscription: String,
     reply: Option<String>,
     header_bytes: usize,
     bytes: usize,
@@ -32,8 +30,8 @@ impl Head {
         let mut names = names.iter().map(|name| (*name).to_owned());
         Ok(Self {
             subject: names.next().ok_or(MALFORMED)?,
-            subscription: if from == Side::Server { names.next().ok_or(MALFORMED)? } else { String::new() },
-            reply: names.next(),
+            // A server names the subscription first.
+            reply: names.nth(usize::from(from == Side::Server)),
             header_bytes: if has_header { length(lengths[0])? } else { 0 },
             bytes: length(lengths[lengths.len() - 1])?,
         })
@@ -94,8 +92,6 @@ struct Pending {
 pub(crate) struct Nats {
     published: Option<Head>,
     delivered: Option<Head>,
-    /// The queue group of each subscription that has one.
-    groups: BTreeMap<String, String>,
     /// By their reply subject.
     pending: BTreeMap<String, Pending>,
     /// The reply subjects of the requests that this client has got.
@@ -124,7 +120,6 @@ impl Codec for Nats {
             (operation @ ("PUB" | "HPUB"), _) => {
                 self.published = Some(Head::of(words, Side::Client, operation == "HPUB")?);
             }
-            ("SUB", [_, group, id]) => remember(&mut self.groups, (*id).to_owned(), (*group).to_owned()),
             ("CONNECT" | "SUB" | "UNSUB" | "PING" | "PONG", _) => {}
             // Servers greet each other in the same way.
             _ => return Err(Stop::Failed(Undecodable::Unknown)),
@@ -195,17 +190,12 @@ impl Nats {
         let call = Call::settling(Protocol::Nats, is_done, delivery);
         let covers_all = is_done && out.context.shared().consumers.policy(&receipt) == Policy::All;
         let which = if covers_all { Which::UpTo(receipt.place) } else { Which::At(receipt.place) };
-        out.event(Event::Settled(Settled {
-            which,
-            outcome,
-            group: Some(receipt.consumer),
-            transaction: None,
-        }));
+        out.event(Event::Settled(Settled { which, outcome, transaction: None }));
         Call { is_one_way: packet.head.reply.is_none() || packet.body.starts_with(b"+NXT"), ..call }
     }
 
     fn deliver(&mut self, packet: &Packet<'_>, out: &mut Output) {
-        let Head { subject, subscription, reply, .. } = &packet.head;
+        let Head { subject, reply, .. } = &packet.head;
         if packet.status().is_some() || is_internal(subject) {
             return;
         }
@@ -222,11 +212,10 @@ impl Nats {
         if out.context.has_events {
             let policy = receipt.as_ref().map(|receipt| out.context.shared().consumers.policy(receipt));
             let is_redelivery = receipt.as_ref().is_some_and(|receipt| receipt.deliveries > 1);
-            let (consumer, place) = receipt.map(|receipt| (receipt.consumer, receipt.place)).unzip();
+            let place = receipt.map(|receipt| receipt.place);
             out.event(Event::Delivered(Delivered {
                 number: out.number(),
                 source: Destination::Subject(subject.clone()),
-                group: consumer.or_else(|| self.groups.get(subscription).cloned()),
                 content: packet.content(),
                 place,
                 needs_acknowledgement: policy.is_some_and(|policy| policy != Policy::None),
@@ -242,8 +231,7 @@ fn send(packet: &Packet<'_>, out: &mut Output) -> u64 {
         number,
         destination: Destination::Subject(packet.head.subject.clone()),
         content: packet.content(),
-        confirmation: if packet.head.reply.is_some() { Confirmation::Full } else { Confirmation::None },
-        is_transient: false,
+        asks_confirmation: packet.head.reply.is_some(),
         transaction: None,
     }));
     number

@@ -7,7 +7,7 @@ use super::names::LONG;
 use crate::clock::{now, now_ns};
 use crate::requests::damage;
 use decode::Protocol;
-use decode::broker::{Confirmation, Content, Destination, Event, Sent};
+use decode::broker::{Content, Destination, Event, Sent};
 use sim::rng::Stream;
 use sim::stack::Deployment;
 use sim::time::{sleep, timeout};
@@ -113,13 +113,12 @@ async fn send(
         // The decoders count from the other end.
         (follower.deployment.nodes[door.node.0 as usize].name.clone(), u64::MAX - follower.own_sends)
     };
-    let (confirmation, values) = (Confirmation::Full, heard::values(&content));
+    let values = heard::values(&content);
     let sent = Sent {
         number,
         destination: destination.clone(),
         content: content.clone(),
-        confirmation,
-        is_transient: false,
+        asks_confirmation: true,
         transaction: None,
     };
     tell(match poison {

@@ -2,9 +2,7 @@
 
 use super::heard::{Heard, Values, What, Write, is_secret, value};
 use super::names::Names;
-use decode::broker::{
-    Confirmation, Content, Delivered, Destination, Event, Outcome, Place, Sent, Settled, Which,
-};
+use decode::broker::{Content, Delivered, Destination, Event, Outcome, Place, Sent, Settled, Which};
 use sim::history::{Channel, Digest, Fact, Hop, NodeIndex};
 use sim::plan::NodePlan;
 use sim::stack::Deployment;
@@ -287,7 +285,7 @@ impl Trail {
             });
             self.latest.insert(heard.client, index);
         }
-        let is_unconfirmed = sent.confirmation == Confirmation::None;
+        let is_unconfirmed = !sent.asks_confirmation;
         self.messages[index].sender = sender;
         self.messages[index].copies += u64::from(is_unconfirmed);
         self.sends.insert(sent.number, (index, sent.transaction));

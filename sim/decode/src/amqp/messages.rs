@@ -1,7 +1,7 @@
 //! The messages on one channel.
 
 use super::settle;
-use crate::broker::{Confirmation, Content, Delivered, Destination, Event, Outcome, Sent, Settled, Which};
+use crate::broker::{Content, Delivered, Destination, Event, Outcome, Sent, Settled, Which};
 use crate::context::remember;
 use crate::text::digest;
 use crate::{MAX_PENDING, Output};
@@ -54,7 +54,6 @@ pub(super) struct Mode {
     pub(super) sequence: Option<u64>,
     pub(super) is_transactional: bool,
     pub(super) is_mandatory: bool,
-    pub(super) is_persistent: bool,
 }
 
 impl Messages {
@@ -81,17 +80,8 @@ impl Messages {
             remember(&mut self.digests, number, digest);
             remember(&mut self.returnable, (digest, number), ());
         }
-        let is_asked = mode.sequence.is_some() || mode.is_transactional;
-        let confirmation = if is_asked { Confirmation::Full } else { Confirmation::None };
-        let is_transient = !mode.is_persistent;
-        out.event(Event::Sent(Sent {
-            number,
-            destination,
-            content,
-            confirmation,
-            is_transient,
-            transaction,
-        }));
+        let asks_confirmation = mode.sequence.is_some() || mode.is_transactional;
+        out.event(Event::Sent(Sent { number, destination, content, asks_confirmation, transaction }));
     }
 
     /// A returned message has no number, so it is known by its content.
@@ -140,11 +130,10 @@ impl Messages {
     ) {
         let (number, needs_acknowledgement) = (out.number(), !from.is_automatic);
         if needs_acknowledgement {
-            remember(&mut self.unacknowledged, tag, Delivery { number, queue: from.queue.clone() });
+            remember(&mut self.unacknowledged, tag, Delivery { number, queue: from.queue });
         }
-        let (group, place) = (Some(from.queue), None);
         let delivered =
-            Delivered { number, source, group, content, place, needs_acknowledgement, is_redelivery };
+            Delivered { number, source, content, place: None, needs_acknowledgement, is_redelivery };
         out.event(Event::Delivered(delivered));
     }
 
@@ -156,7 +145,7 @@ impl Messages {
         out: &mut Output,
     ) {
         for (tag, delivery) in settle(&mut self.unacknowledged, which.0, which.1) {
-            let (which, group) = (Which::Delivery(delivery.number), Some(delivery.queue.clone()));
+            let which = Which::Delivery(delivery.number);
             let is_kept = out.context.shared().dead_lettering.contains_key(&delivery.queue);
             let outcome =
                 if is_kept && outcome == Outcome::Rejected { Outcome::DeadLettered } else { outcome };
@@ -167,7 +156,7 @@ impl Messages {
                     .extend((transaction.settled.len() < MAX_PENDING).then_some((tag, delivery)));
                 transaction.number
             });
-            out.event(Event::Settled(Settled { which, outcome, group, transaction }));
+            out.event(Event::Settled(Settled { which, outcome, transaction }));
         }
     }
 

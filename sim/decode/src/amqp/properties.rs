@@ -27,7 +27,6 @@ type Headers = Vec<(String, Vec<u8>)>;
 #[derive(Default)]
 pub(super) struct Properties {
     pub(super) id: Option<String>,
-    pub(super) is_persistent: bool,
     /// Job queues put a task's name and ID in the headers. These are their readable runs.
     pub(super) text: String,
     /// The properties that are text, and the headers with nested ones as `outer.inner`.
@@ -56,8 +55,7 @@ impl Properties {
                         let _ = table(Fields(bytes), "", 0, &mut self.headers);
                     }
                 }
-                "delivery_mode" => self.is_persistent = fields.byte()? == 2,
-                "priority" => drop(fields.byte()?),
+                "delivery_mode" | "priority" => drop(fields.byte()?),
                 "timestamp" => drop(fields.bytes(8)?),
                 _ => {
                     let value = fields.counted(1)?;

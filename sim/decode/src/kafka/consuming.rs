@@ -79,7 +79,6 @@ fn deliver(partition: &Partition, records: Records, out: &mut Output) {
         out.event(Event::Delivered(Delivered {
             number: out.number(),
             source: Destination::Topic(partition.0.clone()),
-            group: None,
             content,
             place: Some(place(partition, offset)),
             needs_acknowledgement: true,
@@ -129,9 +128,8 @@ pub(super) fn commit(body: &mut Body<'_>, is_transactional: bool, out: &mut Outp
             let last = place(&partition, next - 1);
             let text = format!("up to {last} for {}", commit.group);
             let call = out.call(Call::new(Protocol::Kafka, Verb::Write, "ack", pattern(&partition.0), text));
-            let (which, outcome, group) =
-                (Which::UpTo(last), Outcome::Acknowledged, Some(commit.group.clone()));
-            out.event(Event::Settled(Settled { which, outcome, group, transaction }));
+            let (which, outcome) = (Which::UpTo(last), Outcome::Acknowledged);
+            out.event(Event::Settled(Settled { which, outcome, transaction }));
             remember(&mut commit.moved, partition, (call, next));
         }
         Ok(())

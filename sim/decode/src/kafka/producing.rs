@@ -3,7 +3,7 @@
 use super::fields::{Body, Partition};
 use super::records::Records;
 use super::{call, error, is_internal, place};
-use crate::broker::{Confirmation, Destination, Event, Sent};
+use crate::broker::{Destination, Event, Sent};
 use crate::context::remember;
 use crate::{Call, MAX_BATCH, Output, Reply, Step, Verb};
 use std::collections::{BTreeMap, BTreeSet};
@@ -36,12 +36,8 @@ pub(super) fn transaction(id: &str, out: &Output) -> u64 {
 /// Returns the batches that wait for an answer, unless `acks` is 0.
 pub(super) fn produce(body: &mut Body<'_>, out: &mut Output) -> Step<Option<Batches>> {
     let id = if body.version >= 3 { body.text()? } else { String::new() };
-    let confirmation = match (body.int(2)?, body.skip(4)?) {
-        (0, ()) => Confirmation::None,
-        (1, ()) => Confirmation::Leader,
-        _ => Confirmation::Full,
-    };
-    let is_one_way = confirmation == Confirmation::None;
+    let (asks_confirmation, _timeout) = (body.int(2)? != 0, body.skip(4)?);
+    let is_one_way = !asks_confirmation;
     let transaction = (!id.is_empty()).then(|| transaction(&id, out));
     let (mut batches, mut room) = (Batches::new(), MAX_BATCH);
     body.partitions(BY_ID, &out.context.clone(), |body, partition| {
@@ -54,23 +50,15 @@ pub(super) fn produce(body: &mut Body<'_>, out: &mut Output) -> Step<Option<Batc
         let mut sends = Vec::new();
         let has_events = out.context.has_events;
         for (_, content) in records.all.into_iter().filter(|_| has_events) {
-            let (number, destination, is_transient) =
-                (out.number(), Destination::Topic(topic.clone()), false);
-            out.event(Event::Sent(Sent {
-                number,
-                destination,
-                content,
-                confirmation,
-                is_transient,
-                transaction,
-            }));
+            let (number, destination) = (out.number(), Destination::Topic(topic.clone()));
+            out.event(Event::Sent(Sent { number, destination, content, asks_confirmation, transaction }));
             sends.push(number);
         }
         records.trouble.into_iter().for_each(|why| out.event(Event::Unreadable(why)));
         batches.insert(partition, (call, sends));
         Ok(())
     })?;
-    Ok((!is_one_way).then_some(batches))
+    Ok(asks_confirmation.then_some(batches))
 }
 
 pub(super) fn produced(body: &mut Body<'_>, mut batches: Batches, out: &mut Output) -> Step {

@@ -40,7 +40,7 @@ impl Consumers {
 
 /// What the reply subject of a delivery says.
 pub(super) struct Receipt {
-    pub(super) consumer: String,
+    consumer: String,
     pub(super) place: Place,
     pub(super) deliveries: u64,
 }

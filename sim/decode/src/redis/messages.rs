@@ -2,9 +2,7 @@
 
 use super::tree::Node;
 use super::{QueueCommand, lists};
-use crate::broker::{
-    Confirmation, Content, Delivered, Destination, Event, Outcome, Place, Sent, Settled, Which,
-};
+use crate::broker::{Content, Delivered, Destination, Event, Outcome, Place, Sent, Settled, Which};
 use crate::context::remember;
 use crate::text::digest;
 use crate::{MAX_PENDING, Output};
@@ -45,13 +43,11 @@ pub(super) enum Awaited {
     Sends(Vec<u64>, Destination),
     /// Entries of several streams. Those of `again` were delivered before.
     Entries {
-        group: Option<String>,
         needs_acknowledgement: bool,
         again: Vec<String>,
     },
     Claims {
         stream: String,
-        group: String,
         has_cursor: bool,
     },
     /// Without a list, the reply names it.
@@ -103,28 +99,24 @@ impl Messages {
                 self.send(Destination::Channel(key), rest.first().map(job), out)
             }
             "XREAD" | "XREADGROUP" => {
-                let group = if name == "XREAD" { None } else { Some(rest.first()?.text()) };
-                let words = words.get(if group.is_some() { 4.. } else { 1.. })?;
+                let has_group = name == "XREADGROUP";
+                let words = words.get(if has_group { 4.. } else { 1.. })?;
                 let (options, streams) = words.split_at(words.iter().position(|word| word.is("STREAMS"))?);
                 let (streams, ids) = streams[1..].split_at((streams.len() - 1) / 2);
-                let again = streams.iter().zip(ids).filter(|(_, id)| group.is_some() && !id.is(">"));
+                let again = streams.iter().zip(ids).filter(|(_, id)| has_group && !id.is(">"));
                 Awaited::Entries {
                     again: again.map(|(stream, _)| stream.text()).collect(),
-                    needs_acknowledgement: group.is_some() && !options.iter().any(|word| word.is("NOACK")),
-                    group,
+                    needs_acknowledgement: has_group && !options.iter().any(|word| word.is("NOACK")),
                 }
             }
-            "XCLAIM" | "XAUTOCLAIM" => {
-                Awaited::Claims { stream: key, group: rest.first()?.text(), has_cursor: name == "XAUTOCLAIM" }
-            }
+            "XCLAIM" | "XAUTOCLAIM" => Awaited::Claims { stream: key, has_cursor: name == "XAUTOCLAIM" },
             "XACK" | "XACKDEL" => {
-                let (group, mut ids) = rest.split_first()?;
+                let (_group, mut ids) = rest.split_first()?;
                 if name == "XACKDEL" {
                     ids = ids.get(ids.iter().position(|word| word.is("IDS"))? + 2..)?;
                 }
                 for which in ids.iter().filter_map(|id| place(&key, id)).map(Which::At) {
-                    let (outcome, group) = (Outcome::Acknowledged, Some(group.text()));
-                    out.event(Event::Settled(Settled { which, outcome, group, transaction }));
+                    out.event(Event::Settled(Settled { which, outcome: Outcome::Acknowledged, transaction }));
                 }
                 Awaited::Nothing
             }
@@ -144,18 +136,10 @@ impl Messages {
 
     fn send(&self, to: Destination, all: impl IntoIterator<Item = Content>, out: &mut Output) -> Awaited {
         // A channel's answer only counts the subscribers.
-        let is_transient = matches!(to, Destination::Channel(_));
-        let confirmation = if is_transient { Confirmation::None } else { Confirmation::Full };
+        let asks_confirmation = !matches!(to, Destination::Channel(_));
         let send = |content| {
             let (number, destination, transaction) = (out.number(), to.clone(), self.transaction);
-            out.event(Event::Sent(Sent {
-                number,
-                destination,
-                content,
-                confirmation,
-                is_transient,
-                transaction,
-            }));
+            out.event(Event::Sent(Sent { number, destination, content, asks_confirmation, transaction }));
             number
         };
         Awaited::Sends(all.into_iter().map(send).collect(), to)
@@ -198,7 +182,7 @@ fn answer(awaited: Awaited, reply: &Node, out: &mut Output) {
             };
             numbers.into_iter().for_each(|sent| out.answer(sent, result.clone()));
         }
-        (Awaited::Entries { group, needs_acknowledgement, again }, Node::List(items)) => {
+        (Awaited::Entries { needs_acknowledgement, again }, Node::List(items)) => {
             // RESP2 has a list of pairs, and RESP3 a map.
             let is_map = matches!(items.first(), Some(Node::Text(_)));
             let pairs =
@@ -206,12 +190,12 @@ fn answer(awaited: Awaited, reply: &Node, out: &mut Output) {
             for pair in pairs {
                 let [stream, all] = pair else { continue };
                 let stream = stream.text();
-                entries(&stream, all, group.as_ref(), [needs_acknowledgement, again.contains(&stream)], out);
+                entries(&stream, all, [needs_acknowledgement, again.contains(&stream)], out);
             }
         }
-        (Awaited::Claims { stream, group, has_cursor }, Node::List(items)) => {
+        (Awaited::Claims { stream, has_cursor }, Node::List(items)) => {
             let all = if has_cursor { items.get(1).unwrap_or(&Node::Nil) } else { reply };
-            entries(&stream, all, Some(&group), [true; 2], out);
+            entries(&stream, all, [true; 2], out);
         }
         (Awaited::Pops(Some(list)), _) => pop(&list, reply, out),
         (Awaited::Pops(None), Node::List(items)) if items.len() == 2 => pop(&items[0].text(), &items[1], out),
@@ -262,32 +246,26 @@ fn pop(list: &str, jobs: &Node, out: &mut Output) {
     }
 }
 
-fn entries(stream: &str, all: &Node, group: Option<&String>, flags: [bool; 2], out: &mut Output) {
+fn entries(stream: &str, all: &Node, flags: [bool; 2], out: &mut Output) {
     let [needs_acknowledgement, is_again] = flags;
     for entry in all.items() {
         // A deleted entry has no fields. With CLAIM, the last item counts its deliveries.
         let [id, Node::List(pairs), claim @ ..] = entry.items() else { continue };
         let is_redelivery = is_again || claim.last().is_some_and(|count| !count.is("0"));
         let plain = delivery(Destination::Stream(stream.to_owned()), fields(pairs), out);
-        let (group, place) = (group.cloned(), place(stream, id));
-        out.event(Event::Delivered(Delivered {
-            group,
-            place,
-            needs_acknowledgement,
-            is_redelivery,
-            ..plain
-        }));
+        let place = place(stream, id);
+        out.event(Event::Delivered(Delivered { place, needs_acknowledgement, is_redelivery, ..plain }));
     }
 }
 
-/// One without a group, a place or an acknowledgement.
+/// One without a place or an acknowledgement.
 fn delivery(source: Destination, content: Content, out: &Output) -> Delivered {
     let (number, needs_acknowledgement, is_redelivery) = (out.number(), false, false);
-    Delivered { number, source, group: None, content, place: None, needs_acknowledgement, is_redelivery }
+    Delivered { number, source, content, place: None, needs_acknowledgement, is_redelivery }
 }
 
 fn settled(delivery: u64, outcome: Outcome, transaction: Option<u64>) -> Event {
-    Event::Settled(Settled { which: Which::Delivery(delivery), outcome, group: None, transaction })
+    Event::Settled(Settled { which: Which::Delivery(delivery), outcome, transaction })
 }
 
 /// The fields of an `XADD`. Its options come first, and then the ID.

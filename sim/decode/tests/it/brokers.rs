@@ -58,12 +58,11 @@ fn line(event: &Event) -> String {
     let flag = |name, is_set| if is_set { name } else { "" };
     let line = match event {
         Event::Sent(sent) => format!(
-            "{} sent to {:?} [{}] {:?} {} {}",
+            "{} sent to {:?} [{}] {} {}",
             sent.number,
             sent.destination,
             content(&sent.content),
-            sent.confirmation,
-            flag("transient", sent.is_transient),
+            flag("to confirm", sent.asks_confirmation),
             within(sent.transaction)
         ),
         Event::Confirmed { sent, place } => {
@@ -71,11 +70,10 @@ fn line(event: &Event) -> String {
         }
         Event::Refused { sent, reason } => format!("{sent} refused: {reason}"),
         Event::Delivered(delivered) => format!(
-            "{} delivered from {} [{}] {} {} {} {}",
+            "{} delivered from {} [{}] {} {} {}",
             delivered.number,
             delivered.source,
             content(&delivered.content),
-            part("for", delivered.group.clone()),
             part("at", delivered.place.as_ref().map(ToString::to_string)),
             flag("to acknowledge", delivered.needs_acknowledgement),
             flag("again", delivered.is_redelivery)
@@ -86,8 +84,7 @@ fn line(event: &Event) -> String {
                 Which::At(place) => place.to_string(),
                 Which::UpTo(place) => format!("up to {place}"),
             };
-            let group = part("for", settled.group.clone());
-            format!("{:?} {which} {group} {}", settled.outcome, within(settled.transaction))
+            format!("{:?} {which} {}", settled.outcome, within(settled.transaction))
         }
         other => format!("{other:?}"),
     };
