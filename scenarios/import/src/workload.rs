@@ -16,6 +16,10 @@ const RATE: usize = 10;
 /// The same in a cluster, whose questions take minutes.
 const CLUSTER_RATE: usize = 5;
 
+/// The comments on `beside`.
+const BESIDE_MESSAGES: &str = "The effects of messages are read from these stores.";
+const BESIDE_CLIENTS: &str = "Some clients write rows and keys of their own, to see what the stores keep.";
+
 impl Project {
     /// Whether the file says which requests its users send.
     pub fn names_requests(&self) -> bool {
@@ -125,10 +129,7 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
     }
     if !stores.is_empty() {
         let urls: Vec<&str> = stores.iter().map(|store| store.url.as_str()).collect();
-        let why = match project.pipeline {
-            Some(_) => "The effects of messages are read from these stores.",
-            None => "Some clients write rows and keys of their own, to see what the stores keep.",
-        };
+        let why = if project.pipeline.is_some() { BESIDE_MESSAGES } else { BESIDE_CLIENTS };
         key("beside", quoted(&urls.join(" ")), why);
     }
     let absent: Vec<&str> = project.absent.iter().flat_map(|(names, _)| names).map(String::as_str).collect();
