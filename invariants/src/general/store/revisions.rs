@@ -14,8 +14,12 @@ mod watches;
 use crate::names::Names;
 use crate::verdict::Violations;
 use history::History;
+use requests::End;
 use sim::history::{Event, Fact, Id, Refusal};
 use std::collections::BTreeSet;
+
+/// Who has said what is no replica's answer.
+const NO_REPLICA: &str = "the store";
 
 /// An answer that doesn't fit the history.
 struct Anomaly {
@@ -76,7 +80,8 @@ impl Revisions {
         conditions::judge(&history, &mut anomalies);
         let deletions = deletions::judge(&history, &mut anomalies);
         reads::judge(&history, &mut anomalies);
-        let first = anomalies.into_iter().min_by_key(Anomaly::last);
+        let first =
+            anomalies.into_iter().min_by_key(Anomaly::last).map(|first| with_suspect(&history, first));
         for anomaly in first.map_or_else(|| watches::judge(&history, &deletions), |first| vec![first]) {
             let (ids, events) = self.evidence(&anomaly);
             let lines = events.iter().map(|at| names.line(&about(&self.events[*at], &anomaly.key)));
@@ -109,6 +114,30 @@ impl Revisions {
     }
 }
 
+/// Replicas diverge if only one of them refuses a write. Where two contradict each other, this adds the latest write that one of
+/// them had refused for a compaction, since its value may be overwritten before any read shows it.
+fn with_suspect(history: &History, mut anomaly: Anomaly) -> Anomaly {
+    let named = anomaly.events.iter().map(|at| replica(&history.events[*at].fact));
+    let replicas = BTreeSet::from_iter(named.filter(|name| *name != NO_REPLICA));
+    let writes = history.requests.attempts.iter().filter(|attempt| !attempt.puts.is_empty());
+    let refusals = writes.filter_map(|attempt| match attempt.end {
+        End::Refused(at) if at < anomaly.last() => Some((at, attempt.id)),
+        _ => None,
+    });
+    let is_suspect = |(at, _): &(usize, Id)| {
+        let fact = &history.events[*at].fact;
+        matches!(fact, Fact::Decline { reason: Refusal::Compacted, .. }) && replicas.contains(replica(fact))
+    };
+    let suspect = refusals.filter(is_suspect).max().filter(|_| replicas.len() > 1);
+    if let Some((at, id)) = suspect
+        && anomaly.events.insert(at)
+    {
+        anomaly.message =
+            format!("{}; a suspect is write {id}, refused by {}", anomaly.message, history.who(at));
+    }
+    anomaly
+}
+
 /// The request or watch that `fact` is about.
 fn request(fact: &Fact) -> Option<Id> {
     match fact {
@@ -137,7 +166,7 @@ fn replica(fact: &Fact) -> &str {
         | Fact::View { replica, .. }
         | Fact::Watch { replica, .. }
         | Fact::Notify { replica, .. } => replica,
-        _ => "the store",
+        _ => NO_REPLICA,
     }
 }
 
