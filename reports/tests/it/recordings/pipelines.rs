@@ -13,7 +13,7 @@ fn a_consumer_that_acknowledges_before_its_commit_loses_a_message() {
     }
     let pipeline = system("pipeline");
     run(&pipeline, &[], &["record"], 0, &["+1 row in shop.db.orders"]);
-    let crashes = [&survive(&["worker crashes"])[..], &["--no-lines"]].concat();
+    let crashes = [&survive(&["tea: worker crashes"])[..], &["--no-lines"]].concat();
     run(&pipeline, &[("BUGS", "early")], &crashes, 1, &["only after its effect is committed"]);
     run(&pipeline, &[], &crashes, 0, &["no finding\n"]);
 }

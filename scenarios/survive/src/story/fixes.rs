@@ -26,7 +26,7 @@ pub(super) fn usual(
     let is_lost_by_sqlite = |call: &Call| {
         call.write.access.is_some() && parts.iter().any(|part| part.name().starts_with(&call.to))
     };
-    let of_consumer = (damage == Damage::Lost).then(|| of_consumer(events)).flatten();
+    let of_consumer = (damage == Damage::Lost).then(|| of_consumer(events, &comparison.step)).flatten();
     match (damage, &comparison.disturbance) {
         (_, Disturbance::Circumstance { what: Circumstance::Lag(_), .. }) => {
             "read what was just written from the primary, pass the values on with the job, or wait until the replica has that commit"
@@ -86,13 +86,15 @@ pub(super) fn usual(
 }
 
 /// The fix for a loss, if the fault has hit a program after it took a message. It depends on how that was taken.
-fn of_consumer(events: &[Event]) -> Option<&'static str> {
+fn of_consumer(events: &[Event], step: &str) -> Option<&'static str> {
     const TAKES: [&str; 7] = ["deliver", "get", "XREADGROUP", "XREAD", "XAUTOCLAIM", "XCLAIM", "message"];
     fn action(call: &Call) -> &str {
         call.words.split(' ').next().unwrap_or_default()
     }
     let calls = Vec::from_iter(events.iter().flat_map(|event| &event.call));
-    let held = calls.iter().position(|call| call.is_held)?;
+    // A poll is held only at its answer, so the `step` names it.
+    let is_named = |call: &&Call| step.rsplit_once(" (").is_some_and(|(words, _)| words == call.words);
+    let held = calls.iter().position(|call| call.is_held).or_else(|| calls.iter().position(is_named))?;
     let is_own = |call: &&&Call| call.from == calls[held].from;
     let is_take = |call: &&&Call| {
         TAKES.contains(&action(call))
@@ -247,6 +249,7 @@ mod tests {
     fn the_fix_for_a_consumer_fits_how_it_takes_its_messages() {
         for (calls, fix) in [
             ("web XADD,worker XREADGROUP,worker COMMIT held", "pending entries"),
+            ("worker XREADGROUP,web XADD", "pending entries"),
             ("web publish,worker deliver,worker ack,worker COMMIT held", "only after its effect"),
             ("web publish,worker deliver held", "without automatic acknowledgements"),
             ("web LPUSH,worker BRPOP held", "BLMOVE"),
@@ -259,7 +262,8 @@ mod tests {
                 let (from, words, is_held) = (from.to_owned(), words.to_owned(), line.ends_with("held"));
                 Event { call: Some(Call { from, words, is_held, ..Call::default() }), ..Event::default() }
             };
-            let found = of_consumer(&Vec::from_iter(calls.split(',').map(event))).unwrap_or("none");
+            let found = of_consumer(&Vec::from_iter(calls.split(',').map(event)), "XREADGROUP (1a)")
+                .unwrap_or("none");
             assert!(found.contains(fix), "{calls}: {found}");
         }
     }
