@@ -105,7 +105,7 @@ fn show_software(program: &Program, batch: &Batch) {
         let all = programs::software(&plan, stack);
         let lines =
             [crate::run::system::of(&plan), software::of(&all)].map(|it| conclusion::summary(&it)).concat();
-        if lines.is_empty() {
+        if lines.is_empty() || program.json() && all.is_empty() {
             continue;
         }
         if program.json() {

@@ -159,7 +159,7 @@ fn a_replay_says_what_made_the_recorded_run_and_is_no_longer_so() {
     old["digest"] = "0".repeat(64).into();
     std::fs::write(&summary, old.to_string()).unwrap();
     let text = workdir.says(&replay, 3);
-    assert!(text.contains("which may change a history"), "{text}");
+    assert!(text.contains("hogwash 0.0.9 made this run"), "{text}");
     assert!(text.contains("the recorded violation occurs again: agreement-"), "{text}");
     let json = workdir.says(&[&replay[..], &["--message-format", "json"]].concat(), 3);
     let compared: Value = serde_json::from_str(json.lines().next().unwrap()).unwrap();
