@@ -80,7 +80,7 @@ fn lost_messages_are_counted_and_followed_with_the_programs_of_the_plan() {
             &title,
             &format!("<dt>lost messages</dt><dd>{lost}</dd>"),
             "It vanished between",
-            "request hogwash 0",
+            "publish hogwash 0",
         ],
     );
     assert!(!page.contains("found to be lost") && !page.contains("unknown protocol"));
