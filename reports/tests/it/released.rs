@@ -46,9 +46,9 @@ impl Shop {
 
     #[track_caller]
     fn survey(&self, more: &[&str], code: i32, words: &[&str]) -> String {
-        let requests = if more.contains(&ACTIONS) { "" } else { " --set=workload.description=order.hurl" };
-        let line = format!("survive shop.toml --jobs=1 --no-lines --rules=rules.txt{requests}");
-        self.expect(&line, more, code, words)
+        let line =
+            "survive shop.toml --jobs=1 --no-lines --rules=rules.txt --set=workload.description=order.hurl";
+        self.expect(line, more, code, words)
     }
 }
 
