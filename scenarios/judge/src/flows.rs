@@ -8,6 +8,7 @@
 //! the other. When those are over, the stores are read until each message has its effects, or has had its time.
 
 mod aims;
+mod flow;
 mod heard;
 mod learn;
 mod names;
@@ -20,9 +21,10 @@ mod trail;
 use crate::clock::{now, now_ns};
 use crate::observe::Application;
 use aims::Aims;
+use flow::Flow;
 use heard::{Door, Heard, What};
 use invariants::messages::{ACCEPT, Ledger, check_accepted};
-use learn::{Flow, Lesson};
+use learn::Lesson;
 use sender::{POISON, SAMPLE, SAMPLE_TO, Sample};
 use shelves::{Shelves, Writers};
 use sim::history::Fact;

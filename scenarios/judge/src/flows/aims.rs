@@ -1,7 +1,7 @@
 //! Lets the steps of messages trigger faults, one fault at a time.
 
+use super::flow::Flow;
 use super::heard::{Heard, What};
-use super::learn::Flow;
 use crate::clock::now;
 use decode::broker::{Event, Outcome};
 use sim::fault::{self, message};

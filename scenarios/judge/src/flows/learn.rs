@@ -1,13 +1,14 @@
 //! Learns the flows from the time without faults: which field tells messages apart, and where it turns up how often.
 
 use super::Follower;
+use super::flow::{Effect, Flow, Total};
 use super::heard::{Values, What, Write, is_secret, value};
 use super::names::{LONG, Names};
 use super::shelves::{Look, Shelf, Sort, occurrences};
-use super::totals::{Reading, Total};
+use super::totals::Reading;
 use super::trail::{Message, Naming, Topic, Trail};
 use invariants::outcomes::Fields;
-use sim::history::{Channel, Fact, Limit};
+use sim::history::{Fact, Limit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
@@ -26,41 +27,6 @@ pub(super) struct Lesson {
     pub(super) unfollowed: Vec<(String, String)>,
     /// Whether each flow had enough messages, and enough time.
     is_ripe: bool,
-}
-
-pub(super) struct Flow {
-    pub(super) topic: String,
-    channel: Channel,
-    pub(super) producers: BTreeSet<String>,
-    brokers: BTreeSet<String>,
-    pub(super) consumers: BTreeSet<String>,
-    /// The roles whose writes are the work of its consumers.
-    pub(super) direct: BTreeSet<String>,
-    pub(super) naming: Naming,
-    /// Earlier messages were sent before all its consumers listened, and aren't owed.
-    pub(super) from_ns: u64,
-    pub(super) effects: Vec<Effect>,
-    pub(super) totals: Vec<Total>,
-    /// The places that had anything then, each with whether that included its IDs.
-    pub(super) usual: BTreeMap<String, bool>,
-}
-
-/// Where a value of each message turns up.
-#[derive(Clone, PartialEq, Eq)]
-pub(super) struct Effect {
-    /// The name of its shelf.
-    pub(super) name: String,
-    consumer: String,
-    /// The value's path in the message; its column and form on the shelf.
-    pub(super) path: String,
-    pub(super) column: String,
-    pub(super) form: String,
-    /// If the effect is an update, the columns that it sets: to this value, or to any.
-    state: Fields,
-    pub(super) limit: Limit,
-    pub(super) times: u64,
-    /// If only some messages have it, the path that tells them, and their values there.
-    condition: Option<(String, BTreeSet<String>)>,
 }
 
 /// What one topic is learned from.

@@ -1,8 +1,8 @@
 //! The messages that hogwash sends itself: copies of the team's sample, and poison that it makes from a real message.
 
 use super::Follower;
+use super::flow::Flow;
 use super::heard::{self, Door, Heard, What, value};
-use super::learn::Flow;
 use super::names::LONG;
 use crate::clock::{now, now_ns};
 use crate::requests::damage;

@@ -1,7 +1,7 @@
 //! Counts the effects of each message in the end.
 
+use super::flow::{Effect, Flow};
 use super::heard::value;
-use super::learn::{Effect, Flow};
 use super::names::{LONG, Names};
 use super::shelves::{Look, Sort, occurrences};
 use super::trail::{Message, Trail};

@@ -4,8 +4,8 @@
 //! short only if the consumer hasn't done so at any look.
 
 use super::Follower;
+use super::flow::{Flow, Total};
 use super::heard::value;
-use super::learn::Flow;
 use super::shelves::{Look, Sort};
 use super::trail::{Message, Trail};
 use invariants::effects::ONE;
@@ -20,16 +20,6 @@ pub(super) struct Reading {
     at_ns: u64,
     /// By name, the shelf and the amount.
     totals: BTreeMap<String, (String, i64)>,
-}
-
-pub(super) struct Total {
-    pub(super) name: String,
-    /// The path of the amount by which each message moves it; without one, that is 1.
-    path: Option<String>,
-    /// -1 if messages lower it.
-    sign: i64,
-    /// What the messages of its flow don't explain.
-    base: i64,
 }
 
 #[expect(clippy::cast_possible_truncation, reason = "larger numbers are left out")]

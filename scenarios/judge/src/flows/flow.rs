@@ -1,0 +1,52 @@
+//! A flow and its effects, as the time without faults shows them.
+
+use super::trail::Naming;
+use invariants::outcomes::Fields;
+use sim::history::{Channel, Limit};
+use std::collections::{BTreeMap, BTreeSet};
+
+pub(super) struct Flow {
+    pub(super) topic: String,
+    pub(super) channel: Channel,
+    pub(super) producers: BTreeSet<String>,
+    pub(super) brokers: BTreeSet<String>,
+    pub(super) consumers: BTreeSet<String>,
+    /// The roles whose writes are the work of its consumers.
+    pub(super) direct: BTreeSet<String>,
+    pub(super) naming: Naming,
+    /// Earlier messages were sent before all its consumers listened, and aren't owed.
+    pub(super) from_ns: u64,
+    pub(super) effects: Vec<Effect>,
+    pub(super) totals: Vec<Total>,
+    /// The places that had anything then, each with whether that included its IDs.
+    pub(super) usual: BTreeMap<String, bool>,
+}
+
+/// Where a value of each message turns up.
+#[derive(Clone, PartialEq, Eq)]
+pub(super) struct Effect {
+    /// The name of its shelf.
+    pub(super) name: String,
+    pub(super) consumer: String,
+    /// The value's path in the message; its column and form on the shelf.
+    pub(super) path: String,
+    pub(super) column: String,
+    pub(super) form: String,
+    /// If the effect is an update, the columns that it sets: to this value, or to any.
+    pub(super) state: Fields,
+    pub(super) limit: Limit,
+    pub(super) times: u64,
+    /// If only some messages have it, the path that tells them, and their values there.
+    pub(super) condition: Option<(String, BTreeSet<String>)>,
+}
+
+/// An effect that carries no value of its message.
+pub(super) struct Total {
+    pub(super) name: String,
+    /// The path of the amount by which each message moves it; without one, that is 1.
+    pub(super) path: Option<String>,
+    /// -1 if messages lower it.
+    pub(super) sign: i64,
+    /// What the messages of its flow don't explain.
+    pub(super) base: i64,
+}
