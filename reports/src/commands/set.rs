@@ -1,7 +1,6 @@
 //! What it means to give `--set` twice for one key.
 
 use crate::cli::Verb;
-use anyhow::{Result, ensure};
 use sim::stack::{SettingKind, Stack};
 
 /// The keys of a role that are lists or maps, with a space between their items.
@@ -21,7 +20,7 @@ const LISTS: [&str; 12] = [
 ];
 
 /// `verb` with one value for each key of `--set`.
-pub(super) fn joined(mut verb: Verb, stack: &dyn Stack) -> Result<Verb> {
+pub(super) fn joined(mut verb: Verb, stack: &dyn Stack) -> Verb {
     let set = match &mut verb {
         Verb::Run(arguments) => &mut arguments.set,
         Verb::Replay(arguments) => &mut arguments.set,
@@ -31,14 +30,14 @@ pub(super) fn joined(mut verb: Verb, stack: &dyn Stack) -> Result<Verb> {
         Verb::Survive(arguments) => &mut arguments.set,
         #[cfg(not(hogwash_lean))]
         Verb::Record(arguments) => &mut arguments.set,
-        _ => return Ok(verb),
+        _ => return verb,
     };
-    *set = join(set, stack)?;
-    Ok(verb)
+    *set = join(set, stack);
+    verb
 }
 
-/// Lists add up, and the last number or choice counts. Another text may be a list too, so it can't be replaced in silence.
-fn join(set: &[(String, String)], stack: &dyn Stack) -> Result<Vec<(String, String)>> {
+/// Lists add up, and otherwise the last value counts. Another text may be meant as a list too, so a note says that it is replaced.
+fn join(set: &[(String, String)], stack: &dyn Stack) -> Vec<(String, String)> {
     let mut joined: Vec<(String, String)> = Vec::new();
     for (name, value) in set {
         let is_text = stack.setting(name).is_some_and(|setting| matches!(setting.kind, SettingKind::Text));
@@ -48,9 +47,10 @@ fn join(set: &[(String, String)], stack: &dyn Stack) -> Result<Vec<(String, Stri
         };
         if name.rsplit_once('.').is_some_and(|(_, key)| LISTS.contains(&key)) {
             first.extend([" ", value]);
-        } else {
-            ensure!(first == value, "`--set` gives `{name}` twice: give it once, with its whole value");
+        } else if first != value {
+            eprintln!("note: `--set` gives `{name}` twice, and only the last value counts");
+            first.clone_from(value);
         }
     }
-    Ok(joined)
+    joined
 }

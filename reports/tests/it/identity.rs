@@ -273,7 +273,11 @@ fn a_test_program_gets_all_its_variables_and_secrets() {
     let fuzz = format!("fuzz --seeds 1 {set} -- {}/t {{secret:TOKEN}}", ci.folder.display());
     let text = ci.expect(&fuzz, 1, &["ab 16 16 {secret:TOKEN} in t;", " -- ./t "]);
     assert!(!text.contains(TOKEN) && !is_in(&ci.folder, TOKEN), "{text}");
-    ci.expect("fuzz --set test.run=a --set test.run=b -- ./t", 2, &["gives `test.run` twice"]);
+    ci.expect(
+        "fuzz --seeds 1 --set test.run=missing --set test.run=./t -- ./t",
+        1,
+        &["gives `test.run` twice"],
+    );
     ci.expect("fuzz --seeds 1 --set test.env=A={secret:MISSING} -- ./t", 2, &["MISSING"]);
 }
 
