@@ -1,5 +1,7 @@
 //! What it means to give `--set` twice for one key.
 
+#[cfg(not(hogwash_lean))]
+use super::applications::ApplicationVerb;
 use crate::cli::Verb;
 use sim::stack::{SettingKind, Stack};
 
@@ -27,9 +29,9 @@ pub(super) fn joined(mut verb: Verb, stack: &dyn Stack) -> Verb {
         Verb::Fuzz(arguments) => &mut arguments.set,
         Verb::Shrink(arguments) => &mut arguments.set,
         #[cfg(not(hogwash_lean))]
-        Verb::Survive(arguments) => &mut arguments.set,
+        Verb::Application(ApplicationVerb::Survive(arguments)) => &mut arguments.set,
         #[cfg(not(hogwash_lean))]
-        Verb::Record(arguments) => &mut arguments.set,
+        Verb::Application(ApplicationVerb::Record(arguments)) => &mut arguments.set,
         _ => return verb,
     };
     *set = join(set, stack);
