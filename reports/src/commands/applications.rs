@@ -65,6 +65,15 @@ pub(super) fn run(program: &Program, verb: ApplicationVerb) -> Result<Exit> {
     }
 }
 
+/// The values of `--set`, if `verb` takes that flag.
+pub(super) fn overrides(verb: &mut ApplicationVerb) -> Option<&mut Vec<(String, String)>> {
+    match verb {
+        ApplicationVerb::Survive(arguments) => Some(&mut arguments.set),
+        ApplicationVerb::Record(arguments) => Some(&mut arguments.set),
+        ApplicationVerb::Init(_) | ApplicationVerb::Import(_) | ApplicationVerb::Review(_) => None,
+    }
+}
+
 /// Merges the shards of a survey. `None` if `stores` have none, or a batch is asked for.
 pub(super) fn merge_survey(
     program: &Program,

@@ -1,7 +1,5 @@
 //! What it means to give `--set` twice for one key.
 
-#[cfg(not(hogwash_lean))]
-use super::applications::ApplicationVerb;
 use crate::cli::Verb;
 use sim::stack::{SettingKind, Stack};
 
@@ -28,10 +26,10 @@ pub(super) fn joined(mut verb: Verb, stack: &dyn Stack) -> Verb {
         Verb::Replay(arguments) => &mut arguments.set,
         Verb::Fuzz(arguments) => &mut arguments.set,
         Verb::Shrink(arguments) => &mut arguments.set,
-        #[cfg(not(hogwash_lean))]
-        Verb::Application(ApplicationVerb::Survive(arguments)) => &mut arguments.set,
-        #[cfg(not(hogwash_lean))]
-        Verb::Application(ApplicationVerb::Record(arguments)) => &mut arguments.set,
+        Verb::Application(application) => match super::applications::overrides(application) {
+            Some(set) => set,
+            None => return verb,
+        },
         _ => return verb,
     };
     *set = join(set, stack);

@@ -20,6 +20,10 @@ pub enum ApplicationVerb {
     },
 }
 
+pub(super) fn overrides(_: &mut ApplicationVerb) -> Option<&mut Vec<(String, String)>> {
+    None
+}
+
 pub(super) fn run(_: &Program, _: ApplicationVerb) -> Result<Exit> {
     bail!(programs::effects::lean_lacks("this command"))
 }

@@ -203,8 +203,10 @@ pub(super) fn arrange(mut project: Project, arguments: &Selection) -> Result<Pro
     let mut groups = Group::all(&project.services);
     if let Some(pipeline) = crate::pipeline::Pipeline::of(&project, arguments) {
         join_all(&groups, &mut project.services);
-        project.pipeline =
-            Some((pipeline, groups.iter().map(Group::start_seconds).max().unwrap_or_default()));
+        project.pipeline = Some((
+            pipeline,
+            groups.iter().map(|group| group.product().start_seconds).max().unwrap_or_default(),
+        ));
         return Ok(project);
     }
     let Some(chosen) = choose(&project, &groups, arguments.tests_cluster) else { return Ok(project) };
