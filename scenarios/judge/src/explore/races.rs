@@ -275,13 +275,22 @@ async fn examine(
     mut comparison: Comparison,
     further: &[Order],
 ) -> Result<Comparison, Skip> {
-    let end = scene.last_state();
+    let (mut end, had_loser) = (scene.last_state(), scene.lab.has_loser.get());
     // An order without an acknowledged request explains nothing. Of equal ones, either stands for the other.
     let is_done = |actor| comparison.trial.is_success(actor) && !comparison.trial.may_be_refused(actor);
     let has_successes = |order: &Order, turn: usize| order.has_all(2, |actor| is_done((actor + turn) % 2));
     let explains = |order: &&Order| has_successes(order, 0) || scene.are_equal() && has_successes(order, 1);
     let explaining = Vec::from_iter(further.iter().filter(explains).cloned());
     scene.complete(&explaining, Duration::ZERO).await?;
+    // The references have needed a restart. An earlier loser may have broken this schedule too, so it gets fresh programs.
+    let has_error = comparison.trial.observed.answers.iter().flatten().any(|answer| answer.is_server_error());
+    if has_error
+        && had_loser
+        && !scene.lab.has_loser.get()
+        && let Some(again) = observe(scene, hold, Duration::ZERO).await?
+    {
+        (comparison, end) = (again, scene.last_state());
+    }
     comparison.trial = scene.trial(&comparison.trial.observed, |_| true);
     let may_go_on = scene.has_jobs() || !scene.lab.operations.queues.is_empty();
     let wait = comparison.verdict().and_then(|verdict| match verdict.damage {
