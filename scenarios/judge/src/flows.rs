@@ -205,6 +205,8 @@ async fn settle(follower: &RefCell<Follower>, shelves: &mut Shelves, flows: &[Fl
 impl Follower {
     fn hear(&mut self, heard: Heard) {
         if let What::Door(door) = &heard.what {
+            // A later one has more of the login.
+            self.doors.retain(|known| (known.node, known.port) != (door.node, door.port));
             self.doors.push(door.clone());
         }
         self.writers.hear(&self.deployment, &heard);

@@ -40,7 +40,12 @@ impl Codec for Postgres {
         if from == Side::Server || !opens_with(opening, &[0, 0])? {
             return Some(false);
         }
-        Some(matches!(opening.get(4..7)?, [0, 3, 0] | [4, 0xd2, 0x16]))
+        Some(match opening.get(4..8)? {
+            [0, 3, 0, 0] | [4, 0xd2, 0x16, _] => true,
+            // Kafka's `Metadata` begins so too, but goes on with a number, and not with a parameter's name.
+            [0, 3, 0, _] => matches!(opening.get(8)?, b'a'..=b'z' | b'A'..=b'Z' | b'_'),
+            _ => false,
+        })
     }
 
     fn client(&mut self, input: &mut Input, out: &mut Output) -> Step {

@@ -33,7 +33,7 @@ pub(super) enum What {
     Broker(Event, Values),
     /// hogwash sends a message of which this is said to be wrong.
     Poison(Sent, Values, String),
-    /// A client speaks to a broker for the first time.
+    /// A client begins to speak to a broker.
     Door(Door),
     Write(Rc<Write>),
     /// The server has confirmed that these last.
@@ -107,16 +107,18 @@ pub(super) fn listen(wire: &RefCell<Wire>, mut hear: impl FnMut(Heard) + 'static
         } else if written.is_callers && !doors.contains(&(written.callee, written.port)) {
             let opening = openings.entry(written.stream).or_default();
             opening.extend(written.bytes.iter().take(OPENING_MAX - opening.len()));
-            door = messages.into_iter().flatten().find_map(|message| match message {
-                Message::Call(call) if call.is_messaging() && call.verb != Verb::Other => Some(Door {
-                    node: written.callee,
-                    port: written.port,
-                    protocol: call.protocol,
-                    opening: opening.clone(),
-                }),
+            let call = messages.into_iter().flatten().rev().find_map(|message| match message {
+                Message::Call(call) if call.is_messaging() => Some(call),
                 _ => None,
             });
-            doors.extend(door.as_ref().map(|door| (door.node, door.port)));
+            if let Some(call) = call {
+                let (node, port) = (written.callee, written.port);
+                door = Some(Door { node, port, protocol: call.protocol, opening: opening.clone() });
+                // Until then, the login may be still to come.
+                doors.extend(
+                    (call.verb != Verb::Other || opening.len() == OPENING_MAX).then_some((node, port)),
+                );
+            }
         }
         let others = messages.into_iter().flatten().filter_map(|message| link.hear(message));
         for what in door.map(What::Door).into_iter().chain(others) {

@@ -188,5 +188,9 @@ fn a_message_of_hogwash_is_sent_with_the_login_of_the_team() {
             panic!("nothing is sent to {to:?}")
         };
         assert_eq!((&sent.destination, &sent.content), (&to, content));
+        // Without a login, Kafka's first request looks like the start of PostgreSQL.
+        let messages =
+            Context::with_events().decoder().feed(Side::Client, &conversation(&[], &to, 0, content, 0));
+        assert!(messages.iter().any(|one| matches!(one, Message::Event(Event::Sent(_)))), "{to:?}");
     }
 }
