@@ -61,7 +61,7 @@ struct Channel {
     was_returned: bool,
     /// Calls by their publish sequence number.
     unconfirmed: BTreeMap<u64, u64>,
-    /// A get, commit or rollback that waits for its answer.
+    /// A get, consume, commit or rollback that waits for its answer.
     waiting: Option<u64>,
     unacked: Unacknowledged<u64>,
     messages: Messages,
@@ -146,6 +146,7 @@ impl Channel {
                     (fields.bytes(2)?, lossy(fields.counted(1)?), lossy(fields.counted(1)?));
                 let source = messages::Source { queue, is_automatic: fields.byte()? & 2 != 0 };
                 remember(&mut self.messages.consumers, tag, source);
+                self.waiting = Some(out.call(plain(Verb::Other, "consume")));
             }
             (BASIC, 40) => {
                 let (_, route) = (fields.bytes(2)?, route(&mut fields)?);
@@ -198,6 +199,9 @@ impl Channel {
     fn server_method(&mut self, method: (u64, u64), mut fields: Fields<'_>, out: &mut Output) -> Step {
         match method {
             (BASIC, 21) => {
+                if let Some(call) = self.waiting.take() {
+                    out.reply(Reply::ok(call, false, String::new()));
+                }
                 if let Some(source) = self.messages.consumers.remove("") {
                     self.messages.consumers.insert(lossy(fields.counted(1)?), source);
                 }

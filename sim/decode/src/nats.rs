@@ -120,6 +120,10 @@ impl Codec for Nats {
             (operation @ ("PUB" | "HPUB"), _) => {
                 self.published = Some(Head::of(words, Side::Client, operation == "HPUB")?);
             }
+            ("SUB", [subject, ..]) if !is_internal(subject) => {
+                let call = Call::new(Protocol::Nats, Verb::Other, "subscribe", String::new(), String::new());
+                out.call(Call { is_one_way: true, ..call });
+            }
             ("CONNECT" | "SUB" | "UNSUB" | "PING" | "PONG", _) => {}
             // Servers greet each other in the same way.
             _ => return Err(Stop::Failed(Undecodable::Unknown)),

@@ -83,6 +83,8 @@ impl Statements {
         let count = messages.len();
         for (number, message) in (1..).zip(messages.iter().cloned()) {
             match message {
+                // A broker's clients always have a poll or a heartbeat open.
+                Message::Call(call) if call.protocol.is_of_broker() && call.verb == decode::Verb::Other => {}
                 Message::Call(call) => {
                     if let Some((_, name)) = call.text.split_once(' ').filter(|_| call.action == "USE") {
                         link.database = Some(name.trim_matches([' ', '`']).to_owned());
@@ -123,7 +125,8 @@ impl Statements {
             .links
             .iter()
             .filter(|(stream, link)| nodes.contains(&link.ends[0]) && tap::is_open(**stream));
-        own.flat_map(|(_, link)| link.open.values()).min_by_key(|statement| statement.at_ns)
+        let open = own.flat_map(|(_, link)| link.open.values());
+        open.filter(|statement| !statement.call.is_one_way).min_by_key(|statement| statement.at_ns)
     }
 }
 

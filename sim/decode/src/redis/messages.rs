@@ -31,7 +31,7 @@ impl Taken {
 /// Whether the command with this upper-case name moves messages, or keeps track of them.
 pub(crate) fn is_messaging(name: &str) -> bool {
     let others = "LPUSHX LREM PUBLISH RPUSHX SPUBLISH XACK XACKDEL XADD XAUTOCLAIM XCLAIM XDEL XGROUP XREAD XREADGROUP \
-        XTRIM message";
+        XTRIM PSUBSCRIBE SSUBSCRIBE SUBSCRIBE message";
     QueueCommand::named(name).is_some() || lists(others, name)
 }
 

@@ -118,6 +118,16 @@ fn events_change_no_call_and_come_only_on_request() {
 }
 
 #[test]
+fn a_consumer_shows_its_broker_before_any_message() {
+    for (name, action) in
+        [("redis-resp2", "PSUBSCRIBE"), ("nats", "subscribe"), ("amqp", "consume"), ("kafka", "Fetch")]
+    {
+        let is_it = |message: &Message| matches!(message, Message::Call(call) if call.action == action && call.is_messaging());
+        assert!(decode(&writes(name), &Context::default(), usize::MAX).iter().any(is_it), "{name}");
+    }
+}
+
+#[test]
 fn only_messages_are_steps() {
     for (name, expected) in [
         ("nats", "ack nack publish put reply|deliver"),
