@@ -1,4 +1,4 @@
-"""Sends an order to JetStream, or stores the orders in SQLite. With the bug `early`, it acknowledges before it commits."""
+"""Sends an order to JetStream, or stores orders in SQLite. The bug `early` acknowledges before the commit."""
 
 import json
 import os

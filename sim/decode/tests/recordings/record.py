@@ -1,8 +1,8 @@
-"""Records real clients through a proxy on loopback: `python3 record.py NAME PORT`, where PORT is that of an empty broker.
+"""Records real clients through a proxy on loopback: `python3 record.py NAME PORT`, with the port of an empty broker.
 
 NAME is that of a recording beside this file. It needs redis, nats-py, pika and confluent-kafka from PyPI. Kafka must
-advertise the proxy's port, and `kafka-java` needs its jars in KAFKA_HOME. A write is stored as its connection, its side, its
-length in two bytes, and its bytes. The events that the recording must give are in NAME.txt.
+advertise the proxy's port, and `kafka-java` needs its jars in KAFKA_HOME. A write is stored as its connection, its
+side, its length in two bytes, and its bytes. The events that the recording must give are in NAME.txt.
 """
 
 import asyncio
@@ -167,7 +167,8 @@ def use_kafka() -> None:
         if body == "aborted":
             producer.abort_transaction()
         else:
-            producer.send_offsets_to_transaction([kafka.TopicPartition("orders", 0, 1)], consumer.consumer_group_metadata())
+            offsets = [kafka.TopicPartition("orders", 0, 1)]
+            producer.send_offsets_to_transaction(offsets, consumer.consumer_group_metadata())
             producer.commit_transaction()
     # It begins in the middle of the first batch.
     consumer.assign([kafka.TopicPartition("orders", 0), kafka.TopicPartition("orders", 1, 0)])
@@ -179,7 +180,7 @@ def use_kafka() -> None:
 
 def use_java() -> None:
     jars = f"{os.environ['KAFKA_HOME']}/*"
-    subprocess.run(["java", "-XX:TieredStopAtLevel=1", "-cp", jars, HERE / "Clients.java", f"{HOST}:{PROXY}"], check=True)
+    subprocess.run(["java", "-cp", jars, HERE / "Clients.java", f"{HOST}:{PROXY}"], check=True)
 
 
 name = sys.argv[1]
