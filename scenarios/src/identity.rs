@@ -18,6 +18,7 @@ const OF_NODES: [&str; 4] = ["/proc", "/run", "/sys", "/var/log"];
 
 /// One thing that a run has used, as it was then.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
 pub struct Input(Kind, String, String);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -89,6 +90,7 @@ pub fn difference(one: &[Input], other: &[Input]) -> Option<String> {
 
 /// The inputs of the runs of one command.
 #[derive(Default)]
+#[non_exhaustive]
 pub struct Inputs {
     /// In the order in which they were first used.
     all: Vec<Input>,

@@ -37,7 +37,7 @@ const LOCK: &str = ".lock";
 const MAKING: &str = sim::host::STORE_MARK;
 
 /// What produced a run, so that a replay can report changes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Provenance {
     /// Version of hogwash.
@@ -79,7 +79,7 @@ impl Provenance {
 pub type Hits = BTreeMap<String, BTreeMap<String, u64>>;
 
 /// Summary of a run (`result.json`).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct RunSummary {
     /// [`SUMMARY_VERSION`].

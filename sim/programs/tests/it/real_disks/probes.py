@@ -1,7 +1,8 @@
 """Changes files, and prints what a power loss leaves of them.
 
-`probes.py ENDING COUNT` runs on a simulated node, before and after its power loss. `probes.py ENDING COUNT KIND` mounts an image
-with that real file system, whose copy is what a power loss would leave. COUNT probes are random.
+`probes.py ENDING COUNT` runs on a simulated node, before and after its power loss. `probes.py ENDING COUNT KIND`
+mounts an image with that real file system, whose copy is what a power loss would leave.
+COUNT probes are random.
 """
 
 import ctypes
@@ -121,7 +122,7 @@ def act(probes: list[Probe], ending: str) -> None:
             probe.do(step)
     ctypes.CDLL(None).syncfs(other)
     for steps in itertools.zip_longest(*(probe.steps for probe in probes)):
-        for probe, step in zip(probes, steps):
+        for probe, step in zip(probes, steps, strict=True):
             if step:
                 probe.do(step)
         time.sleep(PAUSE)
