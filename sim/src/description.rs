@@ -113,9 +113,10 @@ impl System {
         self.replicas.iter().filter(|set| set.nodes.len() > 1).map(group).collect()
     }
 
-    /// Whether it has nodes that take over from each other, after an election or by a manager.
+    /// Whether it has nodes that take over from each other, after an election or by a manager. That gives the whole
+    /// system more time to recover, so a guess doesn't count.
     pub fn has_failover(&self) -> bool {
-        self.replicas.iter().any(Replicas::fails_over)
+        self.replicas.iter().any(|set| set.fails_over() && !set.failover.is_guessed())
     }
 
     /// Whether users should be served while all of these `nodes` are down.

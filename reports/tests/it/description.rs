@@ -143,6 +143,8 @@ fn an_ignored_argument_changes_no_verdict_and_the_result_names_the_key_that_does
         code == 0 && text.contains("with an election, so an outage may last 45s; user: a client"),
         "{text}"
     );
+    let (code, text) = run("kv.product=etcd");
+    assert!(code == 0 && text.contains("with an election"), "{text}");
     let (code, text) = run("user.duty=cache");
     assert!(code == 2 && text.contains("`user` is no server"), "{text}");
 }

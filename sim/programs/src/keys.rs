@@ -24,7 +24,10 @@ pub(crate) const PROGRAM: &[Setting] = &[
         DIGEST,
         "`sha256:…`: pins the image that `image` names, which comes from Docker, Podman or `--pull`",
     ),
-    text(PRODUCT, "the known product in its image, such as `postgres`, if the image's name doesn't say"),
+    text(
+        PRODUCT,
+        "the known product that it runs, such as `postgres`, if its image's name or its command doesn't say",
+    ),
     text(ENTRYPOINT, "replaces the `ENTRYPOINT` and `CMD` of an image that runs; `run` has its arguments"),
     text("env", "its environment: `NAME=value`, as a shell has it"),
     text("folder", "the folder that it starts in, which is made if missing; `/` by default"),

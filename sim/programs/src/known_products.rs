@@ -288,7 +288,9 @@ impl Product {
 
     /// The product in the image of a role, where `key` returns the value of one of its keys.
     pub(crate) fn of_role<'a>(key: impl Fn(&str) -> &'a str) -> Option<&'static Self> {
-        Self::find(key(description::PRODUCT)).or_else(|| Self::find(key(sim::stack::IMAGE)))
+        // Without an image, `product` only describes what the role's own command starts.
+        let declared = Self::find(key(description::PRODUCT)).filter(|_| !key(sim::stack::IMAGE).is_empty());
+        declared.or_else(|| Self::find(key(sim::stack::IMAGE)))
     }
 
     /// The product whose server is `program`, a name or a path.

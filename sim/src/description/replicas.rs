@@ -89,20 +89,24 @@ fn cluster(joined: &[Replicas], members: &[&Role], basis: Basis, nodes: &[NodePl
         basis == Basis::Declared || members.iter().all(|role| product(role).is_some_and(|it| it.elects));
     let answer = if is_known { Basis::Known } else { Basis::Guessed };
     let needs_majority = basis == Basis::Declared || product(members[0]).is_some_and(|it| it.needs_majority);
+    let duty = joined
+        .iter()
+        .map(|set| set.duty)
+        .find(|duty| duty.basis == Basis::Declared)
+        .unwrap_or(joined[0].duty);
     Replicas {
         roles,
         nodes: nodes.iter().map(|node| node.name.clone()).collect(),
         basis,
-        duty: joined
-            .iter()
-            .map(|set| set.duty)
-            .find(|duty| duty.basis == Basis::Declared)
-            .unwrap_or(joined[0].duty),
+        duty,
         failover: match joined[0].failover {
             failover if failover.value == Failover::Manager => failover,
             _ => Answer { value: Failover::Election, basis: answer },
         },
-        may_fail: spare(nodes.len(), needs_majority),
+        may_fail: match duty.value {
+            Duty::Cache | Duty::Coordinator => Answer { value: nodes.len(), basis: duty.basis },
+            Duty::Serves | Duty::Manager => spare(nodes.len(), needs_majority),
+        },
     }
 }
 
@@ -154,16 +158,20 @@ impl<'a> Servers<'a> {
     fn duty(&self, role: &Role) -> Answer<Duty> {
         let own = self.own_duty(role).unwrap_or(Answer::guessed(Duty::Serves));
         let is_aside = !self.is_target(role) && self.all.len() > 1;
+        let has_failover =
+            Failover::named(self.keys.get(&role.name, FAILOVER)).is_some_and(|it| it != Failover::None);
         let mut caches = self.keys.get("workload", "caches").split([' ', ',']);
         match own.value {
             _ if own.basis == Basis::Declared => own,
             _ if !self.is_target(role) && caches.any(|cache| cache == role.name) => {
                 Answer::declared(Duty::Cache)
             }
-            Duty::Cache if is_aside => own,
-            // Redis without a file may still be all that a test stores, so its settings are no sign.
-            _ if is_aside && words(&role.name).any(|word| word == "cache") => Answer::guessed(Duty::Cache),
             Duty::Manager => own,
+            Duty::Cache if is_aside && !has_failover => own,
+            // Redis without a file may still be all that a test stores, so its settings are no sign.
+            _ if is_aside && !has_failover && words(&role.name).any(|word| word == "cache") => {
+                Answer::guessed(Duty::Cache)
+            }
             Duty::Coordinator if is_aside && self.managers().next().is_some() => own,
             Duty::Serves | Duty::Cache | Duty::Coordinator => Answer { value: Duty::Serves, ..own },
         }

@@ -122,6 +122,22 @@ fn numbered_roles_are_a_cluster_only_if_they_name_a_common_node() {
 }
 
 #[test]
+fn a_guessed_cluster_gives_its_system_no_more_time_to_recover() {
+    let has_failover = |settings| system("n1 n2 n3", settings).has_failover();
+    assert!(!has_failover("n2.run=app --x n1\nn3.run=app --x n1"));
+    assert!(has_failover("n2.run=etcd --x n1\nn3.run=etcd --x n1\nn1.run=etcd"));
+}
+
+#[test]
+fn neither_a_name_nor_a_cluster_overrides_what_a_role_declares() {
+    assert_eq!(
+        design(&system("cache*3 b", "cache.failover=election"), "cache"),
+        (Duty::Serves, Failover::Election, 1)
+    );
+    assert_eq!(design(&system("a*3 b", "a.duty=coordinator\na.cluster=x"), "a").2, 3);
+}
+
+#[test]
 fn a_program_that_ends_is_a_job_a_client_or_a_test() {
     let settings = "a.once=true\nb.after=a\nc.once=true\nc.after=b\nd.once=true\ne.kind=job\nf.kind=client";
     let roles = system("a b c d e f", settings).roles;

@@ -226,14 +226,14 @@ impl Keys<'_> {
             () if is_set(DIGEST) && (!is_set(IMAGE) || is_image_path(self.get(IMAGE))) => {
                 "`digest` needs the name of its image in `image`"
             }
-            () if is_set(PRODUCT) && Product::find(self.get(PRODUCT)).is_none() => {
+            () if is_set(PRODUCT) && sim::description::Product::of_image(self.get(PRODUCT)).is_none() => {
                 "its `product` isn't one that hogwash knows"
             }
             () if is_set(CHECKOUT) && (self.has_image() || !holds_current_folder(self.get(CHECKOUT))) => {
                 "`checkout` is for a program of the host, and must be the current folder or one above it, but not `/`"
             }
             () if self.has_image() => return Ok(()),
-            () if is_set(ENTRYPOINT) || is_set(PRODUCT) => {
+            () if is_set(ENTRYPOINT) || is_set(PRODUCT) && is_set(IMAGE) => {
                 "`entrypoint` and `product` need an image that runs: a file, or one with `digest`"
             }
             () if is_set("user") && self.get("user").parse::<u16>().is_err() => {
