@@ -512,10 +512,11 @@ mod tests {
             let agenda = Agenda::new(&Change { units, ..Change::default() }, &outline, &BTreeSet::new());
             String::from_iter(agenda.items.into_iter().map(|item| item.question.id))
         };
+        // Only the trial on old data goes on to the next scheduled runs.
         let has = |ids: String| ["warm", "killed", "rollback", "old-data"].map(|word| ids.contains(word));
-        assert_eq!(has(ids(Update::Recreate, false)), [false, true, false, false]);
-        assert_eq!(has(ids(Update::Recreate, true)), [true, true, false, false]);
-        assert_eq!(has(ids(Update::Rolling { first: 1, unavailable: 0 }, false)), [true, true, true, false]);
+        assert_eq!(has(ids(Update::Recreate, false)), [false, true, false, true]);
+        assert_eq!(has(ids(Update::Recreate, true)), [true, true, false, true]);
+        assert_eq!(has(ids(Update::Rolling { first: 1, unavailable: 0 }, false)), [true, true, true, true]);
     }
 
     #[test]
