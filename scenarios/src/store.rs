@@ -127,6 +127,7 @@ pub struct RunSummary {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage: Option<invariants::outage::Outage>,
     /// The files that power losses changed. The summaries in a batch's journal leave them out.
+    #[cfg(not(live))]
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub power_losses: Vec<sim::world::PowerLoss>,
     /// Laws that the plan asks for, and that the run didn't exercise.
