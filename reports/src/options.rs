@@ -39,6 +39,14 @@ pub struct Common {
     pub memory_limit: Option<u64>,
 }
 
+/// The options of a command line without flags.
+impl Default for Common {
+    fn default() -> Self {
+        let matches = Self::augment_args(clap::Command::new("hogwash")).get_matches_from(["hogwash"]);
+        <Self as clap::FromArgMatches>::from_arg_matches(&matches).expect("no flag is required")
+    }
+}
+
 fn memory_limit(text: &str) -> Result<u64, String> {
     let bytes = scenarios::value::size(text).filter(|bytes| *bytes > 0);
     bytes.ok_or_else(|| "expected a size such as `8GiB`".to_owned())

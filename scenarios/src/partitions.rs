@@ -30,7 +30,7 @@ pub enum Shape {
 }
 
 /// Replicas that talk to each other.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Cluster {
     /// Its nodes.
     pub group: Group,

@@ -4,7 +4,7 @@ use clap::{Args, ValueEnum};
 use std::path::PathBuf;
 
 /// `list`.
-#[derive(Debug, Args)]
+#[derive(Debug, Default, Args)]
 pub struct ListArgs {
     /// List only the scenarios with these words, such as `poison` or `config push`
     #[arg(conflicts_with_all = ["gallery", "schema", "review_schema", "markdown"])]
