@@ -4,7 +4,7 @@ use crate::effects::{Damage, damage_of_count};
 use sim::history::{Channel, Fact, Hop, Limit};
 use std::collections::BTreeMap;
 
-/// Reads the facts about the team's messages. Whoever records them can ask it whether to wait longer.
+/// Reads the facts about the team's messages. Their recorder can ask it whether to wait longer.
 #[derive(Debug, Default)]
 #[non_exhaustive]
 pub struct Ledger {

@@ -7,7 +7,7 @@ use crate::tolerances::SERVED_WITHIN_NS;
 use sim::duration_text::readable;
 use sim::history::{Down, Hop};
 
-/// A longer story is told by its first and its last lines.
+/// Of a longer story, only the first and the last lines are shown.
 const LINES_MOST: usize = 16;
 
 /// The message, what is wrong with it, and who did that.

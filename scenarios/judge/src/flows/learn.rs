@@ -357,7 +357,7 @@ impl<'a> Evidence<'a> {
             condition => condition,
         };
         let times = BTreeSet::from_iter(counts.iter().copied().filter(|count| *count > 0));
-        // Whoever consumes it may recognise a repeat.
+        // Its consumer may recognise a repeat.
         let is_consumed = matches!(&shelf.sort, Sort::Topic(name) if !self.follower.trail.topics[name].consumers.is_empty());
         let (limit, times) =
             match (shelf.writers.is_disjoint(&self.direct), times.len() == 1 && !is_consumed && !is_update) {
