@@ -11,4 +11,5 @@ pub mod ledger;
 pub(crate) mod pcap;
 pub mod perfetto;
 mod spool;
+pub(crate) mod sweep_page;
 pub(crate) mod swept;

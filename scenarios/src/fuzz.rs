@@ -7,6 +7,7 @@ mod causes;
 mod done;
 mod happened;
 mod journal;
+mod logged;
 mod merge;
 mod shard;
 pub mod sweep;
@@ -15,6 +16,7 @@ mod work;
 
 pub use causes::Failure;
 pub use journal::close;
+pub use logged::{Exercised, Occurred, RareLine};
 pub use merge::{MergeError, Merged, Results, merge, outcomes, recount, results};
 pub use shard::{Shard, seed_of_commit};
 pub use tally::{Distinct, Summary};
@@ -156,7 +158,7 @@ pub struct Struck {
     pub faults: Vec<String>,
     /// Whether the moment of one never came, or the last one hit nothing.
     pub missed: bool,
-    /// The file with its plan, if it failed and the batch has a store.
+    /// The file with its plan, if the batch has a store.
     pub plan: Option<String>,
 }
 

@@ -4,6 +4,7 @@
 //! commands or the names of images themselves. Each answer has a [`Basis`]. A guess may have more of a run judged, but never gives
 //! a longer limit or an excuse, so an argument that a program ignores can't turn a violation into a pass.
 
+mod activity;
 mod command;
 mod keys;
 mod product;
@@ -12,6 +13,7 @@ mod replicas;
 mod role;
 mod workload;
 
+pub use activity::{Activity, Phase};
 pub use keys::{DUTY, FAILOVER, GIVES_UP_AFTER, KIND, MAY_FAIL, ONCE, PRODUCT, check_keys, runs_once};
 pub use product::{Duty, Failover, Product};
 pub use replicas::{Group, Replicas};

@@ -10,7 +10,7 @@ use crate::batch::selection::{self, Selection};
 use crate::batch::{exercised, remote};
 use crate::cli::FuzzArgs;
 use crate::exit::Exit;
-use crate::forms::{batch, github, swept};
+use crate::forms::{batch, github, sweep_page, swept};
 use crate::interrupt;
 use crate::program::Program;
 use crate::run::cause::described;
@@ -28,7 +28,7 @@ use scenarios::store::Store;
 use serde_json::{Value, json};
 use sim::text::{counted, harmless};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
@@ -53,6 +53,9 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     let lines =
         Lines::new(program, (arguments.fail_fast || is_compose).then(|| stop.clone()), arguments.fail_fast);
     let ended = if arguments.sweep {
+        if !program.common.quiet {
+            eprintln!("the sweep's base seed is {}; another `--base` gives other runs", batch.base);
+        }
         lines.progress.begin_open();
         sweep::sweep(&batch, &program.stack, &lines, &stop)
     } else {
@@ -269,6 +272,7 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
     if let Err(error) = &written {
         eprintln!("error: `{}` cannot be written: {error}", how.junit.unwrap_or(Path::new("")).display());
     }
+    write_sweep_page(program, &report, how);
     failures::write_pages(program, &report.failures, !summary.timed_out);
     let is_idle =
         [&results.idle, &results.without_effect, &summary.untested].iter().any(|list| !list.is_empty());
@@ -279,6 +283,21 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
     let is_idle = is_idle || how.sweeps.iter().any(has_gaps);
     let unwritten = written.is_err() || summarized.is_err();
     Ok(Finished { is_weak: is_idle || how.left > 0 || summary.timed_out || summary.undecided > 0, unwritten })
+}
+
+/// Where the page of a sweep is, if the batch is one and has runs.
+fn sweep_page(program: &Program, summary: &Summary, how: &Finish<'_>) -> Option<PathBuf> {
+    (!how.sweeps.is_empty() && summary.runs > 0).then(|| program.common.store.join("sweep.html"))
+}
+
+fn write_sweep_page(program: &Program, report: &batch::Batch<'_>, how: &Finish<'_>) {
+    let Some(path) = sweep_page(program, report.summary, how) else { return };
+    let (store, replay) =
+        (&program.common.store, |run: &Run| how.started.command(&program.call(), run, None));
+    let html = sweep_page::html(report, how.sweeps, store, &replay);
+    if let Err(error) = std::fs::create_dir_all(store).and_then(|()| std::fs::write(&path, html)) {
+        eprintln!("warning: `{}` cannot be written: {error}", path.display());
+    }
 }
 
 /// The last JSON line of a batch.
@@ -315,6 +334,7 @@ fn finished(
         "without-effect": results.without_effect, "untested": summary.untested,
         "nothing-served": summary.nothing_served, "undecided": summary.undecided,
         "without-fault": summary.without_fault, "sweeps": how.sweeps,
+        "exercised": summary.exercised, "page": sweep_page(program, summary, how),
         "partitions": summary.partitions, "minorities-asked": summary.minorities_asked,
         "longest-outage": report.longest.as_ref().map(|(outage, _)| crate::forms::json::outage(*outage)), "sim-ns": summary.sim_ns,
         "wall-ns": summary.wall_ns, "guided": summary.guided,
@@ -355,6 +375,13 @@ fn show(
         };
         swept::lines(one, replay).iter().for_each(|line| println!("{line}"));
     }
+    for (target, one) in &summary.exercised {
+        let replay = |run: &Run| how.started.command(&program.call(), run, None);
+        swept::exercised(target, one, replay).iter().for_each(|line| println!("{line}"));
+    }
+    if let Some(page) = sweep_page(program, summary, how) {
+        println!("the sweep's page: {}", page.display());
+    }
     if summary.partitions > 0 {
         println!(
             "built-in clients stayed with the minority in {} of {}",
@@ -368,9 +395,13 @@ fn show(
     let left = counted(how.left, "run");
     if how.failed_fast && how.left > 0 {
         println!("stopped at the first failure: {left} not tried");
-    } else if how.left > 0 && (summary.interrupted || summary.timed_out) {
+    } else if summary.interrupted || summary.timed_out && !how.failed_fast {
         let why = if summary.interrupted { "interrupted" } else { "time limit reached" };
-        println!("{why}: {left} not tried; the same command continues");
+        if how.left > 0 {
+            println!("{why}: {left} not tried; the same command continues");
+        } else if !how.sweeps.is_empty() {
+            println!("{why}; the same command continues");
+        }
     }
     if summary.lost > 0 {
         let (folder, lost) = (program.common.store.display(), counted(summary.lost, "result"));

@@ -1,13 +1,18 @@
 //! What a sweep covered, in words.
 
 use super::batch::target;
+use crate::run::logs::message;
 use crate::run::words::brief;
 use scenarios::fuzz::sweep::{Avoided, Count, Family, Find, Notice, State, Swept};
+use scenarios::fuzz::{Exercised, Occurred, Run};
 use sim::duration_text::readable;
 use sim::text::{counted, harmless};
 
 /// A shorter wait needs no estimate.
 const WAIT_S: u64 = 30;
+/// The number of rare lines that a terminal gets. The page has more.
+const RARE_SHOWN: usize = 3;
+const REPEATS: &str = "this sweep was finished before with the same programs, so its runs are the same; another `--base` gives new ones";
 
 /// A line about the sweep, and one for each family of strikes. Below it stand its finds, if `replay` has a command for them.
 pub(crate) fn lines(swept: &Swept, replay: impl Fn(&Find) -> Option<String>) -> Vec<String> {
@@ -39,6 +44,9 @@ pub(crate) fn lines(swept: &Swept, replay: impl Fn(&Find) -> Option<String>) -> 
         lines.push(format!("  it began anew, since {} has changed", harmless(what)));
     } else if swept.continued > 0 && swept.state != State::NotCounted {
         lines.push(format!("  it continued after {}", counted(swept.continued, "run")));
+    }
+    if swept.is_repeated {
+        lines.push(format!("  {REPEATS}"));
     }
     if swept.postponed > 0 && swept.state == State::Stopped {
         lines.push(format!(
@@ -83,6 +91,10 @@ pub(crate) fn notice(notice: &Notice<'_>) -> Option<String> {
         Notice::Unbranched(why) => {
             format!("note: each run starts the system anew, since it can't be branched: {}", harmless(why))
         }
+        Notice::Repeats => format!("note: {REPEATS}"),
+        Notice::Fills => {
+            "all known strikes are tried; dense runs with new faults take the rest of the time".to_owned()
+        }
         Notice::Left(time) if time.as_secs() >= WAIT_S => {
             let unit_s = if time.as_secs() < 2 * 3600 { 60 } else { 3600 };
             let time = readable(time.as_secs().div_ceil(unit_s).saturating_mul(unit_s * 1_000_000_000));
@@ -94,11 +106,40 @@ pub(crate) fn notice(notice: &Notice<'_>) -> Option<String> {
     })
 }
 
+/// What the logs of a scenario's runs show. `replay` gives the command of a run.
+pub(crate) fn exercised(target: &str, exercised: &Exercised, replay: impl Fn(&Run) -> String) -> Vec<String> {
+    let (seen, unseen): (Vec<&Occurred>, _) = exercised.activities.iter().partition(|one| one.times > 0);
+    let width = seen.iter().map(|one| activity(one).len()).max().unwrap_or(0);
+    let mut lines = Vec::from_iter(seen.iter().map(|one| {
+        let inside = one.faults_inside.map(|faults| format!("; {} fell inside", counted(faults, "fault")));
+        let (runs, inside) = (counted(one.runs, "run"), inside.unwrap_or_default());
+        format!("  {:width$}  {} in {runs}{inside}", activity(one), one.times)
+    }));
+    if !unseen.is_empty() {
+        lines
+            .push(format!("  never logged: {}", Vec::from_iter(unseen.into_iter().map(activity)).join(", ")));
+    }
+    for rare in exercised.rare_lines.iter().take(RARE_SHOWN) {
+        let (runs, line) = (counted(rare.runs, "run"), brief(&message(&rare.line)));
+        lines.push(harmless(&format!("  only in {runs}: {}: {line}", rare.role)));
+        lines.push(format!("    {}", replay(&rare.first)));
+    }
+    if !lines.is_empty() {
+        lines.insert(0, harmless(&format!("{target}: what its servers did, going by their logs")));
+    }
+    lines
+}
+
+/// The name of an activity, with its product.
+pub(crate) fn activity(occurred: &Occurred) -> String {
+    format!("{} ({})", occurred.activity, occurred.product)
+}
+
 fn need(avoided: &Avoided) -> String {
     harmless(&avoided.need.to_string())
 }
 
-fn numbers(count: &Count) -> String {
+pub(crate) fn numbers(count: &Count) -> String {
     let others = [(count.failed, "failed"), (count.missed, "missed"), (count.errors, "reached a limit")]
         .into_iter()
         .filter(|(number, _)| *number > 0);

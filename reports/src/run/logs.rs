@@ -140,7 +140,7 @@ fn is_warning(line: &str) -> bool {
 }
 
 /// `line` without its time, process, thread and logger, which would fill a terminal's line.
-fn message(line: &str) -> String {
+pub(crate) fn message(line: &str) -> String {
     let all = Vec::from_iter(line.split_whitespace());
     let is_time = |word: &&str| word.matches(':').count() >= 2 && word.matches(char::is_numeric).count() >= 6;
     let start = all.iter().take(HEAD_WORDS).position(is_time).map_or(0, |time| time + 1);

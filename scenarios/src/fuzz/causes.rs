@@ -346,7 +346,14 @@ mod tests {
             guided: false,
             strike: None,
         };
-        Entry { batch_index, run, result, stored: None, faults: Default::default() }
+        Entry {
+            batch_index,
+            run,
+            result,
+            stored: None,
+            faults: Default::default(),
+            logged: Default::default(),
+        }
     }
 
     fn failures(entries: &[Entry]) -> Vec<(u64, Vec<String>)> {

@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "the journal is a file of the machine")]
 
 use super::happened::Faults;
+use super::logged::Logged;
 use super::{Batch, Place, Run, RunResult, Shard, Target, place};
 use crate::error::ScenarioError;
 use crate::identity::{self, Input, Inputs};
@@ -92,6 +93,9 @@ pub(super) struct Entry {
     /// Which of its faults happened.
     #[serde(default, skip_serializing_if = "Faults::is_empty")]
     pub(super) faults: Faults,
+    /// What its servers have logged, if it is a run of a sweep.
+    #[serde(default, skip_serializing_if = "Logged::is_empty")]
+    pub(super) logged: Logged,
 }
 
 impl Entry {

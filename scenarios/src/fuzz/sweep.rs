@@ -27,6 +27,7 @@ mod rotation;
 mod series;
 mod shards;
 mod stalls;
+mod stored;
 mod strike;
 mod swept;
 mod system;
@@ -52,7 +53,7 @@ use agenda::Agenda;
 use blame::Blamed;
 use census::{Census, Counter, Until};
 use dense::Dense;
-use journal::{Header, Journal, Line};
+use journal::{Journal, Line};
 use opening::first_jobs;
 use pairs::{Pairs, Seconds};
 use probe::Probe;
@@ -73,7 +74,7 @@ use system::System;
 /// first runs. Otherwise a server that spins would take the time of many.
 const CAP: (Duration, u32) = (Duration::from_secs(30), 10);
 
-/// The folder of a store for journals, and the plans of failed strikes.
+/// The folder of a store for journals, and the plans of strikes.
 const FOLDER: &str = ".sweep";
 
 /// The name of the sweep of `batch`, which is the same for all its shards.
@@ -82,8 +83,8 @@ pub fn name(batch: &Batch, stack: &dyn Stack) -> String {
 }
 
 /// Sweeps each target of `batch` with each of its seeds. Targets share the time limit evenly. Setting `stop` ends it after the
-/// current runs. With a store, it continues where it has stopped. It has no regressions, and all
-/// its runs are in [`Summary::unwritten`].
+/// current runs. With a time limit, dense runs of the last seed fill the time that is left. With a store, it continues where it
+/// has stopped. It has no regressions, and all its runs are in [`Summary::unwritten`].
 ///
 /// # Errors
 /// If a target doesn't have its variant, or can't run.
@@ -96,12 +97,20 @@ pub fn sweep(
     let begun = Instant::now();
     let end = batch.time_limit.and_then(|limit| begun.checked_add(limit));
     batch.store.iter().for_each(store::Store::sweep);
-    let work =
-        Work::new(batch, stack, events, Done::default(), (Tally::default(), super::journal::Journal::none()));
+    let state = (Tally::default(), super::journal::Journal::none());
+    let work = Work { reads_logs: true, ..Work::new(batch, stack, events, Done::default(), state) };
+    let is_late = || stop.load(Ordering::Relaxed) || end.is_some_and(|end| Instant::now() >= end);
     let name = name(batch, stack.as_ref());
     let (mut all, mut runs, mut is_cut) = (Vec::new(), 0, false);
-    for seed in (0..batch.seeds).map(|round| batch.base.wrapping_add(round)) {
-        if !all.is_empty() && (stop.load(Ordering::Relaxed) || end.is_some_and(|end| Instant::now() >= end)) {
+    for round in 0..batch.seeds {
+        let seed = batch.base.wrapping_add(round);
+        let is_stored = || {
+            batch
+                .store
+                .iter()
+                .any(|store| journal::path(store, &name, batch.shard, all.len() as u64).exists())
+        };
+        if !all.is_empty() && is_late() && !is_stored() {
             is_cut = true;
             break;
         }
@@ -127,12 +136,14 @@ pub fn sweep(
                 plan,
                 open,
                 begun: now,
+                fills: end.is_some() && round + 1 == batch.seeds,
                 cap: OnceLock::new(),
                 is_over: &is_over,
                 journal,
                 rotation: Mutex::default(),
             };
             let swept = sweep.run(&mut runs)?;
+            let swept = sweep.with_stored(swept, &mut runs);
             lock(&work.inputs).check()?;
             if swept.state != State::NotCounted {
                 sweep.note(&Line::Swept(swept.clone()));
@@ -141,10 +152,12 @@ pub fn sweep(
         }
     }
     is_cut |= all.iter().any(Swept::is_cut);
-    if let Some(store) = batch.store.as_ref().filter(|_| !is_cut && work.lost.load(Ordering::Relaxed) == 0) {
+    // One that has used all its time stays open, so that the same command makes new runs.
+    let is_open = is_cut || is_late();
+    if let Some(store) = batch.store.as_ref().filter(|_| !is_open && work.lost.load(Ordering::Relaxed) == 0) {
         close(store, &name, batch.shard);
     }
-    let interrupted = is_cut && stop.load(Ordering::Relaxed);
+    let interrupted = (is_cut || end.is_some()) && stop.load(Ordering::Relaxed);
     let (tally, _) = work.state.into_inner().unwrap_or_else(PoisonError::into_inner);
     let summary = tally.summary(begun.elapsed(), interrupted, is_cut && !interrupted);
     Ok((Summary { lost: work.lost.into_inner(), ..summary }, all))
@@ -165,6 +178,8 @@ struct Sweep<'a> {
     open: Open,
     cap: OnceLock<Duration>,
     begun: Instant,
+    /// Whether dense runs go on after all other strikes, until the time is up.
+    fills: bool,
     is_over: &'a (dyn Fn() -> bool + Sync),
 }
 
@@ -261,7 +276,7 @@ impl Sweep<'_> {
         let system = System::of(warm, &start, &census);
         let clusters =
             if system.plan.is_programs() { Vec::new() } else { clusters::find(&system, &counter)? };
-        let dense = self.dense(&system, &[], &census).filter(|_| !self.open.choices.is_empty());
+        let dense = self.dense(&system, &[], &census);
         let has_operations = dense.as_ref().is_some_and(Dense::has_own_operations);
         let mut agenda = Agenda::new(Queue::new(false), dense);
         if has_operations {
@@ -351,39 +366,6 @@ impl Sweep<'_> {
         }
     }
 
-    /// Opens the journal for the system whose run without strikes has counted `census`.
-    fn open_journal(&self, census: &Census, swept: &mut Swept) -> Result<(), ScenarioError> {
-        let Batch { store: Some(store), shard, seeds, targets, .. } = self.work.batch else { return Ok(()) };
-        let header = Header {
-            v: 1,
-            batch: self.name.to_owned(),
-            index: self.index,
-            sweeps: seeds.saturating_mul(targets.len() as u64),
-            run: swept.run.clone(),
-            shard: *shard,
-            build: store::program_digest(),
-            files: census.files.clone(),
-            history: census.digest.clone(),
-        };
-        match Journal::open(store, header.clone()) {
-            Ok((journal, changed)) => {
-                *lock(&self.rotation) = Rotation::open(store, &header);
-                (swept.continued, swept.changed, *lock(&self.journal)) = (journal.runs(), changed, journal)
-            }
-            // A full disk is no reason not to test.
-            Err(error @ ScenarioError::File { what: "write", .. }) => self.work.lose(&swept.run, &error),
-            Err(error) => return Err(error),
-        }
-        Ok(())
-    }
-
-    fn note(&self, line: &Line<&Outcome>) {
-        let added = lock(&self.journal).add_with(line, &lock(&self.work.inputs));
-        if let Err(error) = added {
-            self.work.lose(&self.run_of_seed(), &error);
-        }
-    }
-
     fn counter(&self) -> Counter<'_> {
         Counter {
             stack: self.work.stack,
@@ -396,28 +378,26 @@ impl Sweep<'_> {
     /// Whether the run of `census` reached a limit. Only then it is a run of the batch.
     fn has_error(&self, census: &Census, runs: &mut u64) -> bool {
         let Some(cut) = census.error else { return false };
-        let (Made { result, faults }, run) =
-            (RunResult::CutOff(cut).into(), Run::of(&self.plan.scenario, &self.plan));
-        self.report_alone(&self.plan, Entry { batch_index: *runs, run, result, stored: None, faults });
+        self.report_alone(&self.plan, Made::from(RunResult::CutOff(cut)).entry(*runs, self.run_of_seed()));
         *runs += 1;
         true
     }
 
     /// Whether `plan`, which has no strike, fails. Only then it is a run of the batch.
     fn fails(&self, plan: &Plan, runs: &mut u64) -> Result<bool, ScenarioError> {
-        let Made { result, faults } = match self.work.run(plan) {
+        let made = match self.work.run(plan) {
             Err(ScenarioError::Interrupted) => return Ok(false),
             made => made?,
         };
-        if !result.has_failed() {
+        if !made.result.has_failed() {
             return Ok(false);
         }
         let mut run = Run::of(&plan.scenario, plan);
         if *plan != self.plan || !self.is_of_seed {
-            self.tell_failure(&result);
+            self.tell_failure(&made.result);
             run.strike = Some(Struck { faults: Vec::new(), missed: false, plan: self.write(plan, &run) });
         }
-        self.report_alone(plan, Entry { batch_index: *runs, run, result, stored: None, faults });
+        self.report_alone(plan, made.entry(*runs, run));
         *runs += 1;
         Ok(true)
     }
@@ -441,10 +421,7 @@ impl Sweep<'_> {
         let key = store::plan_digest(&plan);
         if let Some(mut outcome) = lock(&self.journal).take(&key) {
             if let Outcome::Struck(entry, _) = &mut outcome {
-                entry.batch_index = batch_index;
-                let (tally, _) = &mut *lock(&self.work.state);
-                tally.add(entry);
-                tally.keep_unwritten(entry);
+                self.recount(entry, batch_index);
             }
             return Ok(outcome);
         }
@@ -496,7 +473,7 @@ impl Sweep<'_> {
         known: &[Blamed],
         batch_index: u64,
     ) -> Result<Outcome, ScenarioError> {
-        let (strike, Made { mut result, mut faults }) = self.narrowed(system, strike, known)?;
+        let (strike, Made { mut result, mut faults, mut logged }) = self.narrowed(system, strike, known)?;
         let mut plan = strike.plan(system);
         let own = &plan.faults[self.plan.faults.len()..];
         let has_happened = |fault: &&Fault| !faults.idle.contains(&fault.name);
@@ -525,7 +502,7 @@ impl Sweep<'_> {
                 let made = self.work.run(&fewer)?;
                 if blame::is_same(&result, &made.result) {
                     family = blame::family(strike.family, &fewer.faults[first..]);
-                    (plan, result, faults) = (fewer, made.result, made.faults);
+                    (plan, result, faults, logged) = (fewer, made.result, made.faults, made.logged);
                 }
             }
         }
@@ -535,15 +512,9 @@ impl Sweep<'_> {
             _ => shown.map(|fault| describe::fault_in(&plan, fault)).collect(),
         };
         let mut run = Run::of(&plan.scenario, &plan);
-        run.strike = Some(Struck {
-            faults: shown,
-            missed,
-            plan: (result.has_failed() || result.is_error() || strike.hangs(&result))
-                .then(|| self.write(&plan, &run))
-                .flatten(),
-        });
+        run.strike = Some(Struck { faults: shown, missed, plan: self.write(&plan, &run) });
         let blamed = Blamed::new(&result, &plan.faults[first..], family);
-        let entry = Entry { batch_index, run, result, stored: None, faults };
+        let entry = Made { result, faults, logged }.entry(batch_index, run);
         Ok(Outcome::Struck(Box::new(self.report(&plan, entry)), blamed))
     }
 
@@ -562,7 +533,7 @@ impl Sweep<'_> {
         entry
     }
 
-    /// Writes the plan of a failed run, which no seed gives. Returns its path.
+    /// Writes the plan of a run that no seed gives. Returns its path.
     fn write(&self, plan: &Plan, run: &Run) -> Option<String> {
         let folder = self.work.batch.store.as_ref()?.folder().join(FOLDER);
         let name = store::target_in_name(&plan.scenario, plan.variant.as_deref());

@@ -3,6 +3,7 @@
 
 use super::causes::{Causes, Failure};
 use super::journal::Entry;
+use super::logged::{Exercised, Logs};
 use super::{Run, RunResult, has, target_name};
 use crate::expectation::Judgement;
 use crate::store::{Broken, Hits, RunSummary, StoredRun};
@@ -76,6 +77,8 @@ pub struct Summary {
     pub faults: BTreeMap<String, Hits>,
     /// Names of the [cases](sim::coverage::Case) that any run tried.
     pub cases: BTreeSet<String>,
+    /// By scenario with variant: what the logs of its servers show, if the batch is a sweep.
+    pub exercised: BTreeMap<String, Exercised>,
     /// Partitions among the replicas of a program.
     pub partitions: u64,
     /// Those whose smaller side clients asked.
@@ -108,7 +111,8 @@ pub(super) struct Tally {
     claimed: BTreeMap<String, u64>,
     /// Examples of runs that didn't end normally, by batch index.
     troubles: BTreeMap<u64, (Run, String)>,
-    /// Target, mark, kind of fault and role.
+    /// By target.
+    logs: BTreeMap<String, Logs>,
     /// By target and law: whether the expected violation occurred.
     expected: BTreeMap<(String, String), bool>,
     /// By target: the laws that it asks for, and that no run has exercised.
@@ -156,8 +160,14 @@ impl Tally {
             summary.marks.clear();
             summary.cases.clear();
             summary.exercised.clear();
+            summary.faults.clear();
         }
         self.summary.unwritten.push((entry.run.clone(), result));
+    }
+
+    /// Removes what a journal doesn't need of the logs of a run that was added.
+    pub(super) fn trim(&self, entry: &mut Entry) {
+        self.logs.get(&target(&entry.run)).iter().for_each(|logs| logs.trim(&mut entry.logged));
     }
 
     /// The number of distinct violations so far.
@@ -167,8 +177,12 @@ impl Tally {
 
     /// Adds a run.
     pub(super) fn add(&mut self, entry: &Entry) {
-        let Entry { batch_index, run, result, stored, faults } = entry;
+        let Entry { batch_index, run, result, stored, faults, logged } = entry;
         let (batch_index, stored) = (*batch_index, stored.as_ref());
+        // The lines of a stored run may all be common, and so left out.
+        if !logged.is_empty() || self.logs.contains_key(&target(run)) {
+            self.logs.entry(target(run)).or_default().add(batch_index, run, logged);
+        }
         let summary = &mut self.summary;
         summary.runs += 1;
         summary.partitions += faults.minorities.len() as u64;
@@ -297,6 +311,7 @@ impl Tally {
             |(target, laws): (String, Vec<String>)| laws.into_iter().map(move |law| (target.clone(), law));
         Summary {
             untested: self.untested.into_iter().flat_map(of_target).collect(),
+            exercised: self.logs.into_iter().map(|(target, logs)| (target, logs.exercised())).collect(),
             distinct,
             failures,
             troubles,

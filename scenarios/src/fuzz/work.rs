@@ -4,6 +4,7 @@
 use super::done::Done;
 use super::happened::{Faults, FaultsObserver};
 use super::journal::{Entry, Journal};
+use super::logged::{Logged, LogsObserver};
 use super::tally::{Claim, Tally};
 use super::{Batch, Event, Events, Job, Run, RunResult, Target};
 use crate::diff;
@@ -14,6 +15,7 @@ use crate::runner::RunReport;
 use crate::sandbox::{self, Budget, Ending, Sandbox};
 use crate::store::StoredRun;
 use crate::trunk::Trunks;
+use sim::history::Observer;
 use sim::plan::Plan;
 use sim::stack::Stack;
 use std::fmt;
@@ -38,6 +40,8 @@ pub(super) struct Work<'a> {
     /// What its runs have used of the host.
     pub(super) inputs: Mutex<Inputs>,
     pub(super) trunks: Trunks,
+    /// Whether the logs of its servers are read.
+    pub(super) reads_logs: bool,
 }
 
 /// A run to make.
@@ -48,15 +52,29 @@ struct Task {
     plan: Plan,
 }
 
-/// A run's result and its faults.
+/// A run's result, its faults and its logs.
 pub(super) struct Made {
     pub(super) result: RunResult,
     pub(super) faults: Faults,
+    pub(super) logged: Logged,
+}
+
+impl Made {
+    pub(super) fn entry(self, batch_index: u64, run: Run) -> Entry {
+        let Self { result, faults, logged } = self;
+        Entry { batch_index, run, result, stored: None, faults, logged }
+    }
+}
+
+/// What watches a run.
+struct Observers {
+    faults: FaultsObserver,
+    logs: Option<LogsObserver>,
 }
 
 impl From<RunResult> for Made {
     fn from(result: RunResult) -> Self {
-        Self { result, faults: Faults::default() }
+        Self { result, faults: Faults::default(), logged: Logged::default() }
     }
 }
 
@@ -88,6 +106,7 @@ impl<'a> Work<'a> {
             inputs,
             state: Mutex::new(state),
             trunks: Trunks::new(batch.jobs),
+            reads_logs: false,
         }
     }
 
@@ -95,9 +114,7 @@ impl<'a> Work<'a> {
     pub(super) fn take_jobs(&self, begun: Instant, stop: &AtomicBool) {
         while let Some(Task { batch_index, run, plan }) = self.take(begun, stop) {
             match self.run(&plan) {
-                Ok(Made { result, faults }) => {
-                    self.ended(&plan, &mut Entry { batch_index, run, result, stored: None, faults });
-                }
+                Ok(made) => self.ended(&plan, &mut made.entry(batch_index, run)),
                 Err(error) => self.lose(&run, &error),
             }
         }
@@ -159,7 +176,7 @@ impl<'a> Work<'a> {
         let twice = self.batch.twice;
         let sandbox =
             Sandbox { budget, trace: twice, trunks: Some(self.trunks.clone()), ..Sandbox::default() };
-        let (first, faults) = match self.in_sandbox(plan, &sandbox)? {
+        let (first, Observers { faults, logs }) = match self.in_sandbox(plan, &sandbox)? {
             Ok(made) => made,
             Err(result) => return Ok(result.into()),
         };
@@ -183,7 +200,8 @@ impl<'a> Work<'a> {
             (summary.nothing_served, summary.untested) = (None, Vec::new());
         }
         let result = RunResult::Ended(Box::new(summary));
-        Ok(Made { result, faults: faults.faults(plan) })
+        let logged = logs.map(|logs| logs.logged(plan)).unwrap_or_default();
+        Ok(Made { result, faults: faults.faults(plan), logged })
     }
 
     /// The report of a run that ended normally, or else the reason why it didn't.
@@ -191,21 +209,24 @@ impl<'a> Work<'a> {
         &self,
         plan: &Plan,
         how: &Sandbox,
-    ) -> Result<Result<(Box<RunReport>, FaultsObserver), RunResult>, ScenarioError> {
-        let (ending, faults) = self.ending(plan, how)?;
+    ) -> Result<Result<(Box<RunReport>, Observers), RunResult>, ScenarioError> {
+        let (ending, observers) = self.ending(plan, how)?;
         Ok(match ending {
-            Ending::Ended(report) => Ok((report, faults)),
+            Ending::Ended(report) => Ok((report, observers)),
             Ending::CutOff(cut) => Err(RunResult::CutOff(cut)),
             Ending::Bug(message) => Err(RunResult::Bug(message)),
         })
     }
 
     /// Runs `plan`, and notes its inputs. A run that was under way at a signal may have got it too, so it is dropped.
-    fn ending(&self, plan: &Plan, how: &Sandbox) -> Result<(Ending, FaultsObserver), ScenarioError> {
+    fn ending(&self, plan: &Plan, how: &Sandbox) -> Result<(Ending, Observers), ScenarioError> {
         let is_over = || self.events.is_interrupted();
         let attempt = || {
             let faults = FaultsObserver::default();
-            Ok((sandbox::run_until(plan, self.stack, how, vec![Box::new(faults.clone())], &is_over)?, faults))
+            let logs = (self.reads_logs && plan.is_programs()).then(|| LogsObserver::new(plan));
+            let mut all: Vec<Box<dyn Observer>> = vec![Box::new(faults.clone())];
+            all.extend(logs.clone().map(|logs| Box::new(logs) as _));
+            Ok((sandbox::run_until(plan, self.stack, how, all, &is_over)?, Observers { faults, logs }))
         };
         let made = sandbox::undisturbed(attempt, &is_over)?;
         if let Ending::Ended(report) = &made.0 {
@@ -237,6 +258,7 @@ impl<'a> Work<'a> {
         }
         let mut state = lock(&self.state);
         state.0.add(entry);
+        state.0.trim(entry);
         without_evidence(&mut entry.result, new.is_empty());
         if entry.is_disturbed() {
             return state.0.keep_unwritten(entry);

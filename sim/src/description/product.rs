@@ -1,7 +1,7 @@
 //! The row of a known product.
 
 use super::command::Start;
-use super::{Workload, products};
+use super::{Activity, Workload, products};
 use crate::stack::is_image_path;
 
 /// What a server does for the rest of its system.
@@ -81,6 +81,8 @@ pub struct Product {
     pub gives_up_ns: Option<u64>,
     /// The built-in clients that speak its protocol.
     pub workloads: &'static [Workload],
+    /// What its logs show of its elections, snapshots and repairs.
+    pub activities: &'static [Activity],
 }
 
 impl Product {
@@ -97,6 +99,7 @@ impl Product {
             can_grow: false,
             gives_up_ns: None,
             workloads: &[],
+            activities: &[],
         }
     }
 

@@ -13,7 +13,7 @@ use super::rotation::Rotation;
 use super::shards::Dealer;
 use super::strike::{Family, Strike};
 use super::system::System;
-use super::{Notice, Outcome, State, Sweep, Swept};
+use super::{Count, Notice, Outcome, State, Sweep, Swept};
 use crate::fuzz::RunResult;
 use crate::fuzz::journal::Entry;
 use crate::fuzz::work::lock;
@@ -36,6 +36,8 @@ pub(super) struct Agenda<'a> {
     pub(super) dense: Option<Dense<'a>>,
     /// The number of dense runs after which it ends, while it has only those.
     pub(super) opening: Option<u64>,
+    /// Whether it had no job left, and has gone on with dense runs.
+    is_filling: bool,
     known: Vec<Blamed>,
     /// The numbers of jobs that are chosen, and of those that are done.
     chosen: usize,
@@ -57,7 +59,7 @@ struct Task {
 impl<'a> Agenda<'a> {
     pub(super) fn new(queue: Queue, dense: Option<Dense<'a>>) -> Self {
         let (known, work, measured) = Default::default();
-        Self { queue, dense, opening: None, known, chosen: 0, done: 0, work, measured }
+        Self { queue, dense, opening: None, is_filling: false, known, chosen: 0, done: 0, work, measured }
     }
 
     pub(super) fn is_opening(&self) -> bool {
@@ -72,18 +74,22 @@ impl<'a> Agenda<'a> {
     /// The next job, and its key in the rotation. Dense runs get their share of the work.
     fn next(&mut self, system: &System, rotation: &mut Rotation) -> Option<(Job, Option<String>)> {
         let has_half = self.gives_half(system);
-        let is_due = |dense: &&mut Dense<'_>| match self.work {
+        let is_due = |dense: &Dense<'_>| match self.work {
             _ if self.opening.is_some() => Some(dense.made) < self.opening,
             [dense, others] if has_half => dense <= others,
+            _ if !dense.has_draws() => false,
             [dense, others] => self.chosen >= SINGLE_SHARE.1 && dense * SINGLE_SHARE.0 < others,
         };
-        let next = match self.dense.as_mut().filter(is_due) {
-            Some(dense) => {
+        let is_due = self.dense.as_ref().is_some_and(is_due);
+        let other = if is_due || self.is_opening() { None } else { rotation.next(&mut self.queue) };
+        let next = match other {
+            Some(other) => other,
+            None if is_due || self.is_filling => {
+                let strike = self.dense.as_mut()?.next(system);
                 self.queue.counts.entry(Family::Dense).or_default().planned += 1;
-                (Job::Strike(dense.next(system)), None)
+                (Job::Strike(strike), None)
             }
-            None if self.opening.is_some() => return None,
-            None => rotation.next(&mut self.queue)?,
+            None => return None,
         };
         let strike = next.0.strike();
         // Otherwise no dense run would follow for as long as the opening took.
@@ -106,9 +112,9 @@ impl<'a> Agenda<'a> {
     /// How long the known jobs will take on `threads`, judging by the runs so far.
     fn time_left(&self, system: &System, threads: usize) -> Duration {
         let share = match (&self.dense, self.gives_half(system)) {
-            (None, _) => 1.0,
-            (_, true) => 2.0,
-            (_, false) => 1.0 + 1.0 / SINGLE_SHARE.0 as f64,
+            (Some(_), true) => 2.0,
+            (Some(dense), false) if dense.has_draws() => 1.0 + 1.0 / SINGLE_SHARE.0 as f64,
+            _ => 1.0,
         };
         let (work, time) = self.measured;
         time.mul_f64(share * self.queue.work(system) as f64 / work.max(1) as f64 / threads.max(1) as f64)
@@ -185,7 +191,14 @@ impl Sweep<'_> {
                 *runs += 1;
             }
             if open.is_empty() {
-                swept.state = if is_cut || agenda.is_opening() { State::Stopped } else { State::Complete };
+                let is_done = !is_cut && !agenda.is_opening();
+                if is_done && self.fills && agenda.dense.is_some() && !agenda.is_filling {
+                    agenda.is_filling = true;
+                    self.tell(&Notice::Fills);
+                    continue;
+                }
+                let is_filled = agenda.is_filling && swept.untried() == 0;
+                swept.state = if is_done || is_filled { State::Complete } else { State::Stopped };
                 return;
             }
             for (key, replied) in open.drain(..if is_round { open.len() } else { 1 }) {
@@ -199,11 +212,19 @@ impl Sweep<'_> {
                         let seconds = lock(pairs).untried(&first, seconds);
                         seconds.into_iter().for_each(|second| agenda.queue.add(Job::Strike(second)));
                     }
+                    // There is no end to these, so none is left out.
+                    (Job::Strike(strike), _)
+                        if agenda.is_filling && strike.family == Family::Dense && !strike.is_prolonged() =>
+                    {
+                        agenda.queue.counts.entry(Family::Dense).or_default().planned -= 1;
+                        is_cut = true;
+                    }
                     _ => is_cut |= (self.is_over)(),
                 }
             }
             (swept.state, swept.strikes, swept.finds) =
                 (State::Stopped, agenda.queue.counts.clone(), agenda.queue.finds.clone());
+            swept.strikes.retain(|_, count| *count != Count::default());
             swept.avoided = agenda.dense.iter().flat_map(|dense| dense.avoider.all()).collect();
             if let Err(error) = rotation.save() {
                 self.work.lose(&swept.run, &error);

@@ -89,6 +89,11 @@ impl<'a> Dense<'a> {
         }
     }
 
+    /// Whether its runs differ in more than their faults.
+    pub(super) fn has_draws(&self) -> bool {
+        !self.open.choices.is_empty()
+    }
+
     /// Whether its runs have operations or limits that no other run of the sweep has.
     pub(super) fn has_own_operations(&self) -> bool {
         self.open.choices.iter().any(|choice| matches!(choice, Choice::SomeOf { .. }))

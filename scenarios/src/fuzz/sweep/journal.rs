@@ -5,10 +5,10 @@
 
 use super::{FOLDER, Outcome, Swept};
 use crate::error::ScenarioError;
-use crate::fuzz::journal::lines;
+use crate::fuzz::journal::{Entry, lines};
 use crate::fuzz::{Run, Shard, Struck};
 use crate::identity::{self, Input, Inputs};
-use crate::store::{Store, cannot};
+use crate::store::{Store, cannot, program_digest};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions, TryLockError};
@@ -98,20 +98,30 @@ impl Content {
     }
 }
 
+/// Why a journal is empty, although its store has had this sweep.
+pub(super) enum Before {
+    /// This has changed since.
+    Changed(String),
+    /// It was finished, with the same programs.
+    Finished,
+}
+
 /// The journal of one scenario, seed and shard.
 #[derive(Default)]
 pub(super) struct Journal {
     file: Option<(PathBuf, File)>,
     known: BTreeMap<String, Vec<Outcome>>,
+    /// The last state that earlier commands have noted.
+    swept: Option<Swept>,
+    is_opened: bool,
     /// Number of inputs that this command has written.
     written: usize,
 }
 
 impl Journal {
-    /// Opens it. Returns what has changed, if that makes it begin anew.
-    pub(super) fn open(store: &Store, header: Header) -> Result<(Self, Option<String>), ScenarioError> {
-        let folder = store.folder().join(FOLDER);
-        let path = folder.join(format!("{}{}.{OPEN}", prefix(&header.batch, header.shard), header.index));
+    pub(super) fn open(store: &Store, header: Header) -> Result<(Self, Option<Before>), ScenarioError> {
+        let (folder, path) =
+            (store.folder().join(FOLDER), path(store, &header.batch, header.shard, header.index));
         let open = |()| OpenOptions::new().append(true).create(true).open(&path);
         let file = std::fs::create_dir_all(&folder)
             .and_then(open)
@@ -125,21 +135,48 @@ impl Journal {
         let is_same = stale.is_none() && content.header.as_ref() == Some(&header);
         file.set_len(if is_same { content.bytes } else { 0 })
             .map_err(|error| cannot("write", &path, &error))?;
+        let was_finished = Content::read(&path.with_extension(DONE), store).is_ok_and(|done| {
+            done.header.as_ref() == Some(&header) && identity::changed(&done.inputs).is_none()
+        });
         // The results of a finished sweep must not be merged for those of this one.
         let _ = std::fs::remove_file(path.with_extension(DONE));
-        let mut journal = Self { file: Some((path, file)), ..Self::default() };
+        let mut journal = Self { file: Some((path, file)), is_opened: true, ..Self::default() };
         if is_same {
-            content
-                .jobs
-                .into_iter()
-                .for_each(|(key, outcome)| journal.known.entry(key).or_default().push(outcome));
+            journal.learn(content);
             return Ok((journal, None));
         }
         let changed = content.header.map(|old| {
-            old.difference(&header).or(stale).unwrap_or_else(|| "the build of hogwash".to_owned())
+            Before::Changed(
+                old.difference(&header).or(stale).unwrap_or_else(|| "the build of hogwash".to_owned()),
+            )
         });
         journal.add(&Line::Header(header))?;
-        Ok((journal, changed))
+        Ok((journal, changed.or(was_finished.then_some(Before::Finished))))
+    }
+
+    fn learn(&mut self, content: Content) {
+        content.jobs.into_iter().for_each(|(key, outcome)| self.known.entry(key).or_default().push(outcome));
+        self.swept = content.swept;
+    }
+
+    /// The runs that nobody has taken, in their order, and the last state that earlier commands have noted. If there was no
+    /// time to open it, the file at `path` counts as long as hogwash and all that its runs have used are the same.
+    pub(super) fn rest(&mut self, path: &Path, store: &Store) -> (Vec<Entry>, Option<Swept>) {
+        if !self.is_opened
+            && let Ok(content) = Content::read(path, store)
+            && content.header.as_ref().is_some_and(|header| header.build == program_digest())
+            && identity::changed(&content.inputs).is_none()
+        {
+            self.learn(content);
+        }
+        let runs =
+            std::mem::take(&mut self.known).into_values().flatten().filter_map(|outcome| match outcome {
+                Outcome::Struck(entry, _) => Some(*entry),
+                _ => None,
+            });
+        let mut runs = Vec::from_iter(runs);
+        runs.sort_by_key(|entry| entry.batch_index);
+        (runs, self.swept.take())
     }
 
     /// The number of runs whose results it has, and nobody has taken.
@@ -169,6 +206,11 @@ impl Journal {
         let written = file.write_all(line.as_bytes()).map_err(|error| cannot("write", path, &error));
         written.inspect_err(|_| self.file = None)
     }
+}
+
+/// The unfinished journal of sweep number `index` of a `batch`.
+pub(super) fn path(store: &Store, batch: &str, shard: Shard, index: u64) -> PathBuf {
+    store.folder().join(FOLDER).join(format!("{}{index}.{OPEN}", prefix(batch, shard)))
 }
 
 fn prefix(batch: &str, Shard { part, of }: Shard) -> String {

@@ -37,6 +37,9 @@ pub struct Swept {
     pub continued: u64,
     /// What has changed since that command, so that its runs no longer count.
     pub changed: Option<String>,
+    /// Whether the store has had this sweep to its end, with the same programs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_repeated: bool,
     /// Number of strikes that earlier versions have survived, and that therefore come last.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub postponed: u64,
@@ -56,6 +59,10 @@ pub enum Notice<'a> {
     Unbranched(&'a str),
     /// The strikes that are known will take about this long.
     Left(Duration),
+    /// The store has had this sweep to its end, so it makes the same runs again.
+    Repeats,
+    /// All known strikes are tried, and dense runs take the rest of the time.
+    Fills,
 }
 
 /// A strike whose run failed, or didn't show that the system recovers even with a longer load.
@@ -127,6 +134,7 @@ impl Swept {
             finds: Vec::new(),
             continued: 0,
             changed: None,
+            is_repeated: false,
             postponed: 0,
             avoided: Vec::new(),
         }
@@ -148,8 +156,13 @@ impl Swept {
         dense.map_or(0, |count| count.capped)
     }
 
+    /// Number of strikes with a run.
+    pub(super) fn tried(&self) -> u64 {
+        self.strikes.values().map(|count| count.struck + count.missed + count.errors).sum()
+    }
+
     /// Number of known strikes without a run.
     pub fn untried(&self) -> u64 {
-        self.strikes.values().map(|count| count.planned - count.struck - count.missed - count.errors).sum()
+        self.strikes.values().map(|count| count.planned).sum::<u64>() - self.tried()
     }
 }

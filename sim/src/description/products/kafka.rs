@@ -1,6 +1,6 @@
 //! Kafka.
 
-use crate::description::{Cure, Product, Workload};
+use crate::description::{Activity, Cure, Product, Workload};
 
 /// Its row.
 pub const ROW: Product = Product {
@@ -15,6 +15,15 @@ pub const ROW: Product = Product {
         }),
         ..Workload::of_messages("kafka")
     }],
+    activities: &[
+        Activity::new("elections of a controller", &["Completed transition to Leader"])
+            .after(&["Completed transition to Candidate"])
+            .unless(&["Completed transition to"]),
+        Activity::new("new leaders of partitions", &[", adding replicas ["]),
+        Activity::new("snapshots", &["Successfully wrote snapshot"]).after(&["Creating new KRaft snapshot"]),
+        Activity::new("truncations", &["Truncating to offset"]),
+        Activity::new("new segments", &["Rolled new log segment"]),
+    ],
     ..Product::store(
         &["kafka", "kafka-native", "cp-kafka", "cp-server", "cp-enterprise-kafka", "confluent-local"],
         &["kafka-server-start.sh", "kafka-server-start", "kafka.Kafka"],

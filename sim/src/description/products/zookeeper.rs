@@ -1,6 +1,6 @@
 //! ZooKeeper.
 
-use crate::description::{Duty, Product, Workload};
+use crate::description::{Activity, Duty, Product, Workload};
 
 /// Its row.
 pub const ROW: Product = Product {
@@ -9,6 +9,14 @@ pub const ROW: Product = Product {
     needs_majority: true,
     can_grow: true,
     workloads: &[Workload { rereads: true, ..Workload::of_keys("zookeeper") }],
+    activities: &[
+        Activity::new("elections", &["LEADING - LEADER ELECTION TOOK"])
+            .after(&["New election. My id"])
+            .unless(&["FOLLOWING - LEADER ELECTION TOOK"]),
+        Activity::new("snapshots", &["Snapshot taken in"]).after(&["Snapshotting: 0x"]),
+        Activity::new("catch-ups by snapshot", &["Getting a snapshot from leader"]),
+        Activity::new("truncations", &["Truncating log to get in sync"]),
+    ],
     ..Product::store(
         &["zookeeper", "cp-zookeeper"],
         &[

@@ -1,0 +1,248 @@
+//! What the servers of a sweep have done, going by their logs: faults alone don't say whether a snapshot was ever taken.
+
+use super::Run;
+use invariants::logs::{Lines, Severity};
+use serde::{Deserialize, Serialize};
+use sim::description::{Activity, Phase, System};
+use sim::history::{Event, Fact, NodeIndex, Observer};
+use sim::plan::Plan;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// A line is rare if at most this many runs have it.
+const RARE_MOST: u64 = 3;
+/// The most patterns of a scenario's lines that are counted.
+const PATTERNS_MOST: usize = 20_000;
+/// The most rare lines of a scenario that are reported.
+const REPORTED_MOST: usize = 30;
+/// The most characters of a line that are kept.
+const LINE_MOST: usize = 300;
+
+/// How often servers did something.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub struct Occurred {
+    /// The product of the servers.
+    pub product: String,
+    /// The name of the [`Activity`].
+    pub activity: String,
+    /// How often it was done.
+    pub times: u64,
+    /// In how many runs.
+    pub runs: u64,
+    /// Number of faults that began on a node while it was at this; `None` if the logs don't show its start.
+    pub faults_inside: Option<u64>,
+}
+
+/// A line of a server's log that few runs have.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct RareLine {
+    /// The role that logs it.
+    pub role: String,
+    /// The line, as in the first of these runs.
+    pub line: String,
+    /// The number of runs with such a line.
+    pub runs: u64,
+    /// The first of them.
+    pub first: Run,
+}
+
+/// What the logs of all runs of a scenario show.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub struct Exercised {
+    /// Each activity of its known products, also if it never happened.
+    pub activities: Vec<Occurred>,
+    /// The rarest lines, and among those the worst first.
+    pub rare_lines: Vec<RareLine>,
+}
+
+/// What the logs of one run show.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub(super) struct Logged {
+    activities: Vec<Occurred>,
+    lines: Vec<Line>,
+}
+
+/// The first of a role's lines that differ only in numbers.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Line {
+    role: String,
+    pattern: String,
+    text: String,
+    is_error: bool,
+}
+
+impl Logged {
+    pub(super) fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+/// Adds up the runs of a scenario.
+#[derive(Default)]
+pub(super) struct Logs {
+    runs: u64,
+    activities: Vec<Occurred>,
+    /// By role and pattern: whether it is an error, and the batch index of its first run.
+    lines: BTreeMap<(String, String), (bool, u64, RareLine)>,
+}
+
+impl Logs {
+    pub(super) fn add(&mut self, batch_index: u64, run: &Run, logged: &Logged) {
+        self.runs += 1;
+        for more in &logged.activities {
+            let is_same =
+                |all: &&mut Occurred| (&all.product, &all.activity) == (&more.product, &more.activity);
+            let Some(all) = self.activities.iter_mut().find(is_same) else {
+                self.activities.push(more.clone());
+                continue;
+            };
+            (all.times, all.runs) = (all.times + more.times, all.runs + more.runs);
+            all.faults_inside = all.faults_inside.zip(more.faults_inside).map(|(all, more)| all + more);
+        }
+        for Line { role, pattern, text, is_error } in &logged.lines {
+            let key = (role.clone(), pattern.clone());
+            let own = |runs| {
+                (
+                    *is_error,
+                    batch_index,
+                    RareLine { role: role.clone(), line: text.clone(), runs, first: run.clone() },
+                )
+            };
+            let has_room = self.lines.len() < PATTERNS_MOST;
+            match self.lines.get_mut(&key) {
+                Some(known) if batch_index < known.1 => *known = own(known.2.runs + 1),
+                Some((_, _, known)) => known.runs += 1,
+                None if has_room => drop(self.lines.insert(key, own(1))),
+                None => {}
+            }
+        }
+    }
+
+    /// Removes from a run that was added the lines that earlier runs have shown to be common, to keep the journal small.
+    pub(super) fn trim(&self, logged: &mut Logged) {
+        logged.lines.retain(|Line { role, pattern, .. }| {
+            self.lines
+                .get(&(role.clone(), pattern.clone()))
+                .is_some_and(|(_, _, line)| line.runs <= RARE_MOST + 1)
+        });
+    }
+
+    pub(super) fn exercised(self) -> Exercised {
+        // Among few runs, every line is in few.
+        let is_rare = |line: &RareLine| line.runs <= RARE_MOST && 4 * line.runs <= self.runs;
+        let mut lines = Vec::from_iter(self.lines.into_values().filter(|(_, _, line)| is_rare(line)));
+        lines.sort_by_key(|(is_error, batch_index, line)| (line.runs, Reverse(*is_error), *batch_index));
+        // One rare event has many lines, so each run shows one before any shows a second.
+        let mut shown = BTreeSet::new();
+        let (first, further): (Vec<_>, Vec<_>) =
+            lines.into_iter().partition(|(_, run, _)| shown.insert(*run));
+        let rare_lines =
+            first.into_iter().chain(further).map(|(_, _, line)| line).take(REPORTED_MOST).collect();
+        Exercised { activities: self.activities, rare_lines }
+    }
+}
+
+/// An activity during a run.
+struct Watched {
+    activity: &'static Activity,
+    /// The nodes of its product, and those that are at it.
+    nodes: BTreeSet<NodeIndex>,
+    busy: BTreeSet<NodeIndex>,
+    occurred: Occurred,
+}
+
+impl Watched {
+    fn observe(&mut self, event: &Event) {
+        match &event.fact {
+            Fact::Note { text } if self.nodes.contains(&event.node) => match self.activity.phase(text) {
+                Some(Phase::Begins) => drop(self.busy.insert(event.node)),
+                Some(phase) => {
+                    self.busy.remove(&event.node);
+                    self.occurred.times += u64::from(phase == Phase::Done);
+                }
+                None => {}
+            },
+            Fact::FaultStart { nodes, .. } if nodes.iter().any(|node| self.busy.contains(node)) => {
+                self.occurred.faults_inside.iter_mut().for_each(|faults| *faults += 1);
+            }
+            Fact::Exit { .. } => drop(self.busy.remove(&event.node)),
+            _ => {}
+        }
+    }
+}
+
+/// Reads the logs of a run.
+#[derive(Clone)]
+pub(super) struct LogsObserver(Arc<Mutex<(Vec<Watched>, Lines)>>);
+
+impl LogsObserver {
+    pub(super) fn new(plan: &Plan) -> Self {
+        let system = System::of(plan);
+        let mut products = BTreeMap::new();
+        for (index, node) in (0..).zip(&plan.nodes) {
+            if let Some(product) = system.role(&node.role).and_then(|role| role.product) {
+                let (_, nodes) =
+                    products.entry(product.value.name()).or_insert((product.value, BTreeSet::new()));
+                nodes.insert(NodeIndex(index));
+            }
+        }
+        let watched = products.into_iter().flat_map(|(name, (product, nodes))| {
+            product.activities.iter().map(move |activity| Watched {
+                activity,
+                nodes: nodes.clone(),
+                busy: BTreeSet::new(),
+                occurred: Occurred {
+                    product: name.to_owned(),
+                    activity: activity.name.to_owned(),
+                    times: 0,
+                    runs: 0,
+                    faults_inside: (!activity.begins.is_empty()).then_some(0),
+                },
+            })
+        });
+        Self(Arc::new(Mutex::new((watched.collect(), Lines::default()))))
+    }
+
+    /// What the run of `plan` has shown, once it has ended.
+    pub(super) fn logged(&self, plan: &Plan) -> Logged {
+        let (watched, lines) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let occurred = |one: &Watched| Occurred { runs: one.occurred.times.min(1), ..one.occurred.clone() };
+        let lines = lines.ranked(&plan.nodes, |_, _| true).into_iter().map(|one| Line {
+            text: one.line.chars().take(LINE_MOST).collect(),
+            is_error: one.severity == Severity::Error,
+            role: one.role,
+            pattern: one.pattern,
+        });
+        Logged { activities: watched.iter().map(occurred).collect(), lines: lines.collect() }
+    }
+}
+
+impl Observer for LogsObserver {
+    fn observe(&mut self, event: &Event) {
+        self.observe_all(std::slice::from_ref(event));
+    }
+
+    fn observe_all(&mut self, events: &[Event]) {
+        let (watched, lines) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        for event in events {
+            match &event.fact {
+                Fact::Note { text } if event.fact.program_end().is_none() => {
+                    lines.add(event.node, event.at_ns, text)
+                }
+                Fact::FaultStart { .. } | Fact::Exit { .. } => {}
+                _ => continue,
+            }
+            watched.iter_mut().for_each(|one| one.observe(event));
+        }
+    }
+
+    fn is_patient(&self) -> bool {
+        true
+    }
+}
