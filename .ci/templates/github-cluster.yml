@@ -1,5 +1,5 @@
 # Sweeps a real cluster for ten minutes on every pull request: copy to .github/workflows/cluster.yml.
-# It begins with partitions and a shared power loss. `etcd.toml` is your scenario, without faults.
+# `etcd.toml` is your scenario, without faults.
 # Replace OWNER and REFERENCE with your copy of hogwash's repository, and its tag or commit.
 name: cluster
 on:

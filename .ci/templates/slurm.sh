@@ -5,12 +5,13 @@
 # Where tasks share no folder, a program built with `--features aws` can leave its results in a bucket: PUBLISH=s3://bucket/night
 # adds `--publish s3://bucket/night/TASK`, and `hogwash merge` takes these URLs.
 # With SURVIVE=compose.yaml, the tasks share the questions of a survey instead; `--array=1-8` is enough for that.
+# slurm-sweep.sh sweeps a cluster.
 #SBATCH --job-name=hogwash
 #SBATCH --array=1-64
 #SBATCH --cpus-per-task=2
 #SBATCH --requeue
 set -eu
-HOGWASH=${HOGWASH:-target/release/hogwash}
+HOGWASH=${HOGWASH:-hogwash}
 STORE=${STORE:-$PWD/store}
 SEEDS=${SEEDS:-1000000}
 shard=$SLURM_ARRAY_TASK_ID

@@ -173,6 +173,56 @@ fn a_scenario_that_fails_by_itself_or_has_no_time_is_not_struck() {
     assert!(code == 4 && text.contains("stopped before its calls were counted"), "{text}");
 }
 
+/// The digests of the runs that a command has made.
+fn digests(lines: &[Value]) -> Vec<&str> {
+    lines.iter().filter_map(|line| line["digest"].as_str()).collect()
+}
+
+#[test]
+#[ignore = "slow: it makes many runs"]
+fn a_sweep_searches_until_its_time_is_up_and_the_next_one_makes_new_runs() {
+    needs_programs!();
+    let folder = Folder::new("serve $(date +%s%N); sleep 999", "");
+    let begun = std::time::Instant::now();
+    let (_, all) = folder.fuzz("x.toml --sweep");
+    let limit = format!("--time-limit {}s", 3 * begun.elapsed().as_secs() + 3);
+    let (_, again) = folder.fuzz("x.toml --sweep");
+    let repeats = [&all, &again].map(|lines| lines.last().unwrap()["sweeps"][0]["is-repeated"] == true);
+    assert_eq!(repeats, [false, true]);
+    let [(code, first), (_, second)] =
+        [(); 2].map(|()| folder.fuzz(&format!("x.toml --sweep --strict {limit}")));
+    let result = first.last().unwrap();
+    assert_eq!((code, &result["sweeps"][0]["state"]), (0, &"complete".into()), "{result}");
+    assert!(digests(&first).len() > digests(&all).len() && !digests(&second).is_empty());
+    let plans = |lines: &[Value]| {
+        Vec::from_iter(lines.iter().filter_map(|line| line["strike"]["plan"].as_str().map(str::to_owned)))
+    };
+    assert!(plans(&second).iter().all(|plan| !plans(&first).contains(plan)));
+    assert_eq!(second.last().unwrap()["runs"], digests(&first).len() + digests(&second).len());
+}
+
+#[test]
+fn a_sweep_without_time_reports_the_stored_finds_of_the_same_program_and_keeps_each_plan() {
+    needs_programs!();
+    let folder =
+        Folder::new("[ ! -e log ] || fail 'a <restart>'; add log; serve $(date +%s%N); sleep 999", "");
+    let (_, first) = folder.fuzz("x.toml --sweep --time-limit 5s");
+    let (code, second) = folder.fuzz("x.toml --sweep --time-limit 0s");
+    let (before, after) = (first.last().unwrap(), second.last().unwrap());
+    assert_eq!((code, second.len()), (1, 1), "{second:?}");
+    for field in ["runs", "violated", "held", "exercised"] {
+        assert_eq!(before[field], after[field], "{field}");
+    }
+    let page = std::fs::read_to_string(folder.0.path().join(after["page"].as_str().unwrap())).unwrap();
+    assert!(page.contains("a &lt;restart&gt;") && !page.contains("<restart>"), "{page}");
+    let held = first.iter().find(|line| line["violations"] == serde_json::json!([])).unwrap();
+    let (_, text) =
+        folder.hogwash(&format!("replay {} --message-format json", held["strike"]["plan"].as_str().unwrap()));
+    assert!(text.contains(held["digest"].as_str().unwrap()), "{text}");
+    std::fs::write(folder.0.path().join("db.sh"), "sleep 999").unwrap();
+    assert_eq!(folder.fuzz("x.toml --sweep --time-limit 0s").0, 4);
+}
+
 #[test]
 fn a_seed_whose_fault_never_happened_does_not_pass() {
     needs_programs!();

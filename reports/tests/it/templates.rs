@@ -77,6 +77,74 @@ fn the_templates_are_yaml_and_their_commands_are_ours() {
     }
 }
 
+/// A folder with a worker that can't start twice, so that any sweep soon has a find.
+#[expect(clippy::unwrap_used, reason = "a test may panic")]
+fn with_worker() -> tempfile::TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    let worker = r#"[ ! -e log ] || { echo 'error: a restart'; exit 1; }; echo a >log; sync log
+        echo '{"fact": "submit", "id": "a"}'; echo '{"fact": "receive", "id": "a", "output": "ok"}'; sleep 99"#;
+    std::fs::write(folder.path().join("w.sh"), worker).unwrap();
+    let scenario = "name = 'w'\nduration = '2s'\ndrain = '1s'\nnodes.w = { run = 'sh w.sh', files = 'w.sh' }";
+    std::fs::write(folder.path().join("w.toml"), scenario).unwrap();
+    folder
+}
+
+/// Runs `script` as a job of a night's sweep, and returns its exit code and what it prints.
+#[expect(clippy::unwrap_used, reason = "a test may panic")]
+fn of_night(folder: &Path, script: &str, variables: &[(&str, &str)]) -> (i32, String) {
+    let mut command = Command::new("sh");
+    command.args(["-c", script]).current_dir(folder).envs(variables.iter().copied());
+    let output =
+        command.env("HOGWASH", env!("CARGO_BIN_EXE_hogwash")).env("SYSTEM", "w.toml").output().unwrap();
+    (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+}
+
+#[test]
+fn the_pods_of_a_night_sweep_with_the_seed_of_their_job_and_are_merged_without_a_lost_one() {
+    needs_programs!();
+    let (folder, text) =
+        (with_worker(), std::fs::read_to_string(templates().join("kubernetes-sweep.yaml")).unwrap());
+    let job = &yaml_serde::from_str::<Value>(&text).unwrap()["spec"]["jobTemplate"]["spec"];
+    let container = &job["template"]["spec"]["containers"][0];
+    let shards = container["env"].as_sequence().unwrap().iter().find(|one| one["name"] == "SHARDS").unwrap();
+    assert_eq!(job["completions"], shards["value"].as_str().unwrap().parse::<u64>().unwrap() + 1);
+    let uid = "00000000-0000-0011-8000-000000000000";
+    let pod = |index| {
+        let times = [("SECONDS_OF_SEARCH", "5"), ("SECONDS_OF_GRACE", "0")];
+        let own = [("STORE", "store"), ("SHARDS", "2"), ("JOB_UID", uid), ("JOB_COMPLETION_INDEX", index)];
+        of_night(folder.path(), container["args"][0].as_str().unwrap(), &[&times[..], &own].concat())
+    };
+    assert_eq!(pod("1").0, 1);
+    let (code, text) = pod("0");
+    assert!(code == 1 && text.contains("w, seed 17: ") && text.contains("/2` is missing"), "{text}");
+    assert!(
+        ["junit.xml", "sweep.html"].iter().all(|file| folder
+            .path()
+            .join("store")
+            .join(uid)
+            .join(file)
+            .exists())
+    );
+}
+
+#[test]
+fn the_jobs_of_a_night_on_github_sweep_with_the_seed_of_their_run_and_are_merged() {
+    needs_programs!();
+    let (folder, text) =
+        (with_worker(), std::fs::read_to_string(templates().join("github-sweep.yml")).unwrap());
+    let mut scripts = Vec::new();
+    texts(&yaml_serde::from_str(&text).unwrap(), &mut scripts);
+    scripts.retain(|script| script.starts_with("$HOGWASH"));
+    let shard = scripts[0].replace("${{ github.run_id }}", "17").replace("${{ matrix.shard }}", "1");
+    let script = format!("{shard}mkdir night; mv store-1 night\n{}", scripts[1]);
+    let (code, text) = of_night(folder.path(), &script, &[("TIME_LIMIT", "5s")]);
+    assert!(code == 1 && text.contains("w, seed 17: ") && text.contains("store-4` is missing"), "{text}");
+    let page = std::fs::read_to_string(folder.path().join("night/sweep.html")).unwrap();
+    let link =
+        page.split("href=\"").find(|link| link.starts_with("store-1/")).unwrap().split('"').next().unwrap();
+    assert!(folder.path().join("night").join(link).exists(), "{link}");
+}
+
 #[test]
 fn the_pods_of_the_job_are_the_shards_of_the_batch() {
     let text = std::fs::read_to_string(templates().join("kubernetes.yaml")).unwrap();

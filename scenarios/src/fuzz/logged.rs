@@ -246,3 +246,58 @@ impl Observer for LogsObserver {
         true
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim::description::products;
+
+    fn run(seed: u64) -> Run {
+        Run { scenario: "x".to_owned(), variant: None, seed, guided: false, strike: None }
+    }
+
+    #[test]
+    fn only_a_fault_on_a_node_that_is_at_an_activity_falls_inside_it() {
+        let mut all = products::all().flat_map(|product| product.activities);
+        let activity = all.find(|one| !one.left.is_empty()).unwrap();
+        let (product, name) = (String::new(), activity.name.to_owned());
+        let occurred = Occurred { product, activity: name, times: 0, runs: 0, faults_inside: Some(0) };
+        let mut watched =
+            Watched { activity, nodes: [0, 1].map(NodeIndex).into(), busy: BTreeSet::new(), occurred };
+        let line = |texts: &[&str]| Fact::Note { text: format!("INFO {} 7", texts[0]) };
+        let fault = |node| Fact::FaultStart { fault: 0, nodes: vec![NodeIndex(node)] };
+        let (begins, done, left) = (|| line(activity.begins), || line(activity.done), line(activity.left));
+        let facts = [(0, begins()), (0, fault(1)), (0, fault(0)), (0, done()), (0, fault(0))];
+        for (node, fact) in facts.into_iter().chain([(1, begins()), (1, left), (1, fault(1)), (2, done())]) {
+            watched.observe(&Event { at_ns: 0, node: NodeIndex(node), fact });
+        }
+        assert_eq!((watched.occurred.times, watched.occurred.faults_inside), (1, Some(1)));
+    }
+
+    #[test]
+    fn the_stored_lines_of_shards_give_the_same_rare_lines_as_all_lines() {
+        let line = |text: &str| Line {
+            role: "db".to_owned(),
+            pattern: text.to_owned(),
+            text: text.to_owned(),
+            is_error: false,
+        };
+        let (mut whole, mut merged, mut shards) = <(Logs, Logs, [Logs; 2])>::default();
+        for seed in 0..40 {
+            let periods = [("always", 1), ("often", 8), ("twice", 20), ("once", 39)];
+            let lines =
+                periods.iter().filter(|(_, period)| (seed + 1) % period == 0).map(|(text, _)| line(text));
+            let mut logged = Logged { activities: Vec::new(), lines: lines.collect() };
+            let shard = &mut shards[usize::from(seed % 2 == 0)];
+            whole.add(seed, &run(seed), &logged);
+            shard.add(seed, &run(seed), &logged);
+            shard.trim(&mut logged);
+            merged.add(seed, &run(seed), &logged);
+        }
+        let whole = whole.exercised();
+        let rare =
+            Vec::from_iter(whole.rare_lines.iter().map(|one| (one.line.as_str(), one.runs, one.first.seed)));
+        assert_eq!(rare, [("once", 1, 38), ("twice", 2, 19)]);
+        assert_eq!(merged.exercised(), whole);
+    }
+}
