@@ -61,7 +61,7 @@ pub(crate) fn run(program: &Program, verb: Option<Verb>) -> Result<Exit> {
         #[cfg(not(live))]
         None if program.stack.name() == scenarios::library::BUILT_IN_FOR => demo::demo(program),
         None => {
-            Cli::command().print_long_help()?;
+            cli::command().print_long_help()?;
             #[cfg(not(live))]
             scenarios::library::require_service(program.stack.as_ref(), "the example")?;
             Ok(Exit::Usage)

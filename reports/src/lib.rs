@@ -49,7 +49,7 @@ pub use review;
 #[cfg(not(live))]
 pub use run::{compare, ledger, measures, past, sharing};
 
-use clap::Parser;
+use clap::FromArgMatches;
 use sim::stack::Stack;
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -81,7 +81,9 @@ fn arguments() -> Vec<std::ffi::OsString> {
 /// service's default.
 pub fn main_serving(stack: impl Stack, served: &'static [(&'static str, u32)]) -> ExitCode {
     end_quietly_with_the_reader();
-    let cli = cli::Cli::parse_from(arguments());
+    let mut command = cli::command();
+    let matches = command.try_get_matches_from_mut(arguments()).unwrap_or_else(|error| error.exit());
+    let cli = cli::Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit());
     #[cfg(not(live))]
     let window = match &cli.verb {
         Some(cli::Verb::Replay(arguments)) => arguments.log.clone(),

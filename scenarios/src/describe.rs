@@ -76,19 +76,16 @@ fn sentence(fault: &Fault, inject: &Inject) -> String {
     };
     let shared = fault.shared.as_ref().map_or(String::new(), |domain| format!(" ({they_share}{domain})"));
     let what = inject.describe();
-    let (from, to) = (duration(fault.start_ns), duration(fault.end_ns));
     match &fault.after {
-        None => format!("{what}{shared} from {from} to {to}"),
+        None => format!("{what}{shared} from {} to {}", duration(fault.start_ns), duration(fault.end_ns)),
         Some(after) => {
             let length = duration(after.length_ns);
             let when = match after.delay_ns {
                 0 => "when".to_owned(),
                 delay_ns => format!("{} after", duration(delay_ns)),
             };
-            format!(
-                "{what}{shared} for {length}, {when} {}, between {from} and {to}",
-                Trigger::from(&after.event).describe()
-            )
+            // Only a run has its time. The window in which it may start would read like one.
+            format!("{what}{shared} for {length}, {when} {}", Trigger::from(&after.event).describe())
         }
     }
 }

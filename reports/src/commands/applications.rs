@@ -14,7 +14,7 @@ use scenarios::store::Store;
 #[non_exhaustive]
 #[expect(clippy::large_enum_variant, reason = "there is only one")]
 pub enum ApplicationVerb {
-    /// Write hogwash.toml, which tells all commands how this repository is built and run, and start the system once
+    /// Declare a repository's system: write hogwash.toml, which tells all commands how it is built and run, and start it once
     #[command(after_help = "\
 Examples:
   hogwash init --pull
@@ -25,6 +25,7 @@ It never replaces a file. Without a terminal, it marks what it would ask, and ex
     /// Ask what a system survives: faults of each part, alone and together
     #[command(after_help = "\
 Examples:
+  hogwash survive --from origin/main
   hogwash survive docker-compose.yml --build
   hogwash survive my-system.toml --only \"loses power\"
   hogwash survive my-system.toml --baseline answers.jsonl --markdown comment.md
@@ -49,6 +50,7 @@ Examples:
     /// Review a reliability claim such as P^N < R: what it is worth with shared causes, and what would help
     #[command(after_help = "\
 Examples:
+  hogwash review compose.yaml
   hogwash review queue
   hogwash review reports/review/reviews/region.toml
   hogwash review my-review.toml --seeds 100 --message-format json")]

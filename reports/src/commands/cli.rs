@@ -2,6 +2,7 @@
 
 #[cfg(not(any(live, hogwash_lean)))]
 mod compose;
+mod help;
 mod lookup;
 mod reliability;
 pub(crate) mod runs;
@@ -12,6 +13,7 @@ mod values;
 
 #[cfg(not(any(live, hogwash_lean)))]
 pub use compose::*;
+pub(crate) use help::command;
 pub use lookup::*;
 pub use reliability::*;
 pub use runs::*;
@@ -25,10 +27,10 @@ pub use super::applications::ApplicationVerb;
 pub use crate::options::{Color, Common, MessageFormat};
 use clap::{Parser, Subcommand};
 
-/// Can this system really survive that? Runs a whole service on a simulated network, clock and disk, breaks it in
-/// correlated ways, and replays any failure from one line.
+/// Runs your unmodified services on a simulated network, clock and disk, injects the failures that replicas share, checks
+/// that every confirmed message arrives, and replays any failure from its seed.
 ///
-/// Without a verb, it runs an example: three replicas lose their shared power feed, with and without fsync.
+/// Without a command, it runs an example: three replicas lose their shared power feed, with and without fsync.
 #[derive(Debug, Parser)]
 #[command(name = "hogwash", version, max_term_width = 110, after_help = EXIT_CODES)]
 pub struct Cli {
@@ -57,6 +59,7 @@ pub enum Verb {
     #[cfg(not(live))]
     #[command(after_help = "\
 Examples:
+  hogwash run compose.yaml --seed 7
   hogwash run steady/baseline
   hogwash run correlated/shared-power-loss --variant unsafe-acks --seed 7
   hogwash run my-scenario.toml --set queue.durability=memory")]
@@ -72,6 +75,8 @@ Examples:
     #[cfg(not(live))]
     #[command(after_help = "\
 Examples:
+  hogwash fuzz compose.yaml
+  hogwash fuzz --seeds 100 -- ./flaky.test
   hogwash fuzz scenarios/
   hogwash fuzz swarm/partitions --seeds 200
   hogwash fuzz my-server.toml --sweep --time-limit 2min
@@ -146,8 +151,8 @@ Examples:
     /// Compute a reliability model; without a name, list all models
     #[command(after_help = "\
 Examples:
-  hogwash calc
   hogwash calc k-of-n availability=0.999 needed=2 nodes=3
+  hogwash calc
   hogwash calc beta-factor failure=1% beta=5% nodes=3 --message-format json")]
     Calc(CalcArgs),
     /// Evaluate an incident log: availability, time to failure and to repair, common causes
@@ -162,12 +167,23 @@ Examples:
     Evidence(EvidenceArgs),
     /// List scenarios and their variants, roles, faults, laws and settings
     #[cfg(not(live))]
+    #[command(after_help = "\
+Examples:
+  hogwash list")]
     List(ListArgs),
     /// Check scenario, plan and review files, and hogwash.toml
     #[cfg(not(live))]
+    #[command(after_help = "\
+Examples:
+  hogwash check my-scenario.toml
+  hogwash check --about cores")]
     Check(CheckArgs),
-    /// Check what this host can run and what this repository needs, and say what to do about the rest; exit 4 if it can't run programs
+    /// Check what this host can run and what this repository needs; say what to do about the rest, and exit 4 if it can't run programs
     #[cfg(not(live))]
+    #[command(after_help = "\
+Examples:
+  hogwash doctor
+  hogwash doctor --seccomp >seccomp.json")]
     Doctor {
         /// Print the seccomp profile that hogwash needs in a container, for `--security-opt seccomp=FILE`
         #[arg(long)]
@@ -181,6 +197,9 @@ Examples:
   cargo live serve --data /tmp/stack --base-port 19000 --set queue.lease=5s")]
     Serve(ServeArgs),
     /// Print a completion script for a shell
+    #[command(after_help = "\
+Examples:
+  hogwash completions bash")]
     Completions(CompletionsArgs),
 }
 

@@ -16,10 +16,11 @@ use render::terminal::Paint;
 use scenarios::describe;
 use scenarios::expectation::Judgement;
 use scenarios::runner::{LawReport, RunReport};
-use scenarios::store::Provenance;
+use scenarios::store::{DEFAULT_STORE, Provenance};
 use serde_json::{Value, json};
 use sim::duration_text;
 use sim::text::harmless;
+use std::path::Path;
 
 /// Maximum lines of evidence. The store keeps more.
 const EVIDENCE_LINES: usize = 5;
@@ -81,8 +82,14 @@ pub(crate) fn run(program: &Program, shown: &Shown<'_>) {
     let is_error = report.is_error && verdict != RunVerdict::Violated;
     let verdict = if is_error { paint.doubtful("ERROR, no verdict") } else { verdict.painted(paint) };
     println!("{verdict}: {}{why}", paint.strong(&title(report)));
-    let mut lines =
-        conclusion::lines(report, (&subject, &analyses), sharing, *figures, program.stack.as_ref());
+    let next = next(program, report);
+    let mut lines = conclusion::lines(
+        report,
+        (&subject, &analyses),
+        sharing,
+        *figures,
+        (program.stack.as_ref(), next.as_deref()),
+    );
     if *is_measured {
         let text = "requests take the CPU time that was measured on this host; with `--costs none`, computing is free and the run holds";
         lines.extend(conclusion::lines_of("costs", text));
@@ -94,6 +101,14 @@ pub(crate) fn run(program: &Program, shown: &Shown<'_>) {
     if !program.common.quiet {
         eprintln!("  {}", conclusion::pace(report));
     }
+}
+
+/// The command that leads from a violation to its cause.
+fn next(program: &Program, report: &RunReport) -> Option<String> {
+    report.stored.as_ref().filter(|_| !report.broken().is_empty())?;
+    let store = Some(&program.common.store).filter(|store| *store != Path::new(DEFAULT_STORE));
+    let flag = store.map(|store| format!(" --store {}", reproduce::quoted(&store.display().to_string())));
+    Some(format!("{} shrink latest{}", program.call(), flag.unwrap_or_default()))
 }
 
 /// The details that the summary leaves out.

@@ -1,14 +1,16 @@
 //! Results on GitHub: annotations and a job summary.
 
 use crate::run::analyses;
+use crate::run::analysis::Subject;
+use crate::run::happened::Happened;
 use crate::run::ledger::Ledger;
 use crate::run::past::PastRun;
 use crate::run::reproduce;
 use anyhow::{Context, Result};
 use render::markdown::escaped;
 use scenarios::expectation::Judgement;
+use scenarios::library;
 use scenarios::store::{Broken, StoredRun};
-use scenarios::{describe, library};
 use sim::text::harmless;
 use std::fmt::Write;
 use std::fs::OpenOptions;
@@ -102,8 +104,9 @@ pub fn summary(run: &PastRun, reproduce: &str) -> String {
     for broken in &summary.violations {
         let _ = writeln!(text, "- **{}**: {}", escaped(&broken.invariant), escaped(&broken.message));
     }
-    for fault in &run.plan.faults {
-        let _ = writeln!(text, "- fault: {}", escaped(&describe::fault(fault)));
+    let happened = Happened::of(run.events());
+    for fault in happened.all_faults(&run.plan) {
+        let _ = writeln!(text, "- fault: {}", escaped(&fault));
     }
     let ledger = Ledger::of_run(run);
     let _ = writeln!(
@@ -114,7 +117,7 @@ pub fn summary(run: &PastRun, reproduce: &str) -> String {
         ledger.done,
         ledger.received,
         ledger.missing.len(),
-        super::analysis::markdown(&analyses::of_stored(run)),
+        super::analysis::markdown(&analyses::of(&Subject::of(run, &happened))),
         render::markdown::block(reproduce)
     );
     text

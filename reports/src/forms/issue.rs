@@ -1,13 +1,13 @@
 //! Drafts a bug report for the maintainers of a program.
 
 use crate::run::analyses;
+use crate::run::happened::Happened;
 use crate::run::past::PastRun;
 use invariants::LAWS;
 use render::markdown::{self, code, escaped, prose};
-use scenarios::{describe, plan_file};
+use scenarios::plan_file;
 use sim::duration_text;
 use sim::history::Event;
-use sim::plan::Plan;
 use sim::stack::program_roles;
 use std::fmt::Write;
 
@@ -34,7 +34,7 @@ pub(crate) fn with_description(run: &PastRun, paragraphs: &[String]) -> String {
          **Version:** TODO\n\n**On a real machine:** TODO: whether it happens there too, or why that can't be tried.\n\n\
          ## Programs\n\n",
         escaped(&broken.message),
-        circumstances(&run.plan, paragraphs),
+        circumstances(run, paragraphs),
     );
     for role in program_roles(&run.plan.settings) {
         let count = run.plan.nodes.iter().filter(|node| node.role == role).count();
@@ -58,10 +58,11 @@ pub(crate) fn with_description(run: &PastRun, paragraphs: &[String]) -> String {
 }
 
 /// What the scenario is about, its faults, and the settings that differ from its own.
-fn circumstances(plan: &Plan, paragraphs: &[String]) -> String {
+fn circumstances(run: &PastRun, paragraphs: &[String]) -> String {
+    let plan = &run.plan;
     let mut text = String::from_iter(paragraphs.iter().map(|own| format!("{}\n\n", prose(own))));
-    for fault in &plan.faults {
-        let _ = writeln!(text, "- Fault: {}", escaped(&describe::fault_in(plan, fault)));
+    for fault in Happened::of(run.events()).all_faults(plan) {
+        let _ = writeln!(text, "- Fault: {}", escaped(&fault));
     }
     for (name, usual) in &plan.usual {
         if let Some(value) = plan.settings.get(name).filter(|value| *value != usual) {

@@ -4,10 +4,11 @@
 //! nothing was served.
 
 use crate::run::analyses;
+use crate::run::analysis::Subject;
+use crate::run::happened::Happened;
 use crate::run::past::PastRun;
 use invariants::{Verdict, all_laws, recovers};
 use render::junit::{self, Case, Outcome, Problem, Suite};
-use scenarios::describe;
 use scenarios::expectation::Judgement;
 use scenarios::store::Broken;
 use std::time::Duration;
@@ -16,11 +17,12 @@ use std::time::Duration;
 pub fn xml(run: &PastRun, reproduce: &str) -> String {
     let summary = &run.capsule;
     let cases: Vec<Case> = summary.verdicts.iter().map(|(law, verdict)| case(run, law, *verdict)).collect();
+    let happened = Happened::of(run.events());
     let faults: String =
-        run.plan.faults.iter().map(|fault| format!("fault: {}\n", describe::fault(fault))).collect();
+        happened.all_faults(&run.plan).iter().map(|fault| format!("fault: {fault}\n")).collect();
     let mut suite = Suite::of(&run.title(), &cases);
     suite.counts.seconds = Duration::from_nanos(summary.wall_ns).as_secs_f64();
-    let found = super::analysis::text(&analyses::of_stored(run));
+    let found = super::analysis::text(&analyses::of(&Subject::of(run, &happened)));
     suite.output = format!("{faults}{found}Reproduce with: {reproduce}\n");
     suite.properties = vec![
         ("seed", summary.seed.to_string()),

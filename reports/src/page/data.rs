@@ -1,6 +1,7 @@
 //! The data of an HTML report. The drawing uses it, and scripts and tools can read it from the page.
 
 use super::Page;
+use crate::run::analysis::Subject;
 use crate::run::causality::{Follower, id_of, is_key_event};
 use crate::run::ledger::Ledger;
 use crate::run::logs::{self, Rare};
@@ -11,7 +12,6 @@ use crate::run::requests::{Clients, Step, brings_own_clients};
 use crate::run::words::{self, Values};
 use invariants::store::{LostWrite, lost_writes};
 use invariants::{Verdict, all_laws, processes, recovers};
-use scenarios::describe;
 use scenarios::explain::Explanation;
 use scenarios::store::Broken;
 use serde::Serialize;
@@ -63,7 +63,7 @@ pub(super) struct Data<'a> {
     pub(super) lost_writes: Vec<LostWrite>,
     #[serde(skip)]
     pub(super) messages: Confirmations,
-    /// The violations, in the order of the laws.
+    /// The violations, in the terminal's order, except that the one about the first lost write leads.
     #[serde(skip)]
     pub(super) broken: Vec<Broken>,
     /// What programs logged at the time of the first, the most telling first.
@@ -182,7 +182,9 @@ pub(super) fn of<'a>(page: &'a Page<'a>) -> Data<'a> {
     let end_ns = summary.sim_ns.max(1);
     let mut left_out = Vec::new();
     let programs = plan.is_programs();
-    let lost_writes = if programs { lost_writes(plan, page.run.events()) } else { Vec::new() };
+    let mut lost_writes = if programs { lost_writes(plan, page.run.events()) } else { Vec::new() };
+    let mut broken = Subject::new(plan, summary, &page.happened).broken;
+    put_first(&mut broken, &mut lost_writes);
     let values = Values::of(page.run.events());
     let is_down = summary.verdicts.get(recovers::LAW.name) == Some(&Verdict::Violated);
     let outage = (programs && is_down).then(|| outage(page.run)).flatten();
@@ -190,9 +192,6 @@ pub(super) fn of<'a>(page: &'a Page<'a>) -> Data<'a> {
     let ways = ways(page, first, &mut left_out);
     let (marks, arrows) = marks(page, &ways, &values, &mut left_out);
     let laws = laws(page);
-    let broken =
-        laws.iter().flat_map(|law| summary.violations.iter().filter(|one| one.invariant == law.name));
-    let broken = Vec::from_iter(broken.cloned());
     let rare = programs.then(|| logs::rare(plan, &page.happened, broken.first(), summary.outage));
     Data {
         v: 1,
@@ -223,6 +222,21 @@ pub(super) fn of<'a>(page: &'a Page<'a>) -> Data<'a> {
         outage,
         values,
         left_out,
+    }
+}
+
+/// Whether `broken` names the write `lost`, or the read that missed it.
+pub(super) fn is_about(broken: &Broken, lost: &LostWrite) -> bool {
+    broken.ids.iter().any(|id| *id == lost.id || words::is_of_request(&lost.noticed.fact, *id))
+}
+
+/// Moves the first violation about a lost write, and that write, to the front. So the headline, the line below it and the story
+/// speak of the same key.
+fn put_first(broken: &mut [Broken], lost: &mut [LostWrite]) {
+    let pair = |(at, one): (usize, &Broken)| Some((at, lost.iter().position(|lost| is_about(one, lost))?));
+    if let Some((violation, write)) = broken.iter().enumerate().find_map(pair) {
+        broken[..=violation].rotate_right(1);
+        lost[..=write].rotate_right(1);
     }
 }
 
@@ -292,28 +306,18 @@ pub(crate) fn fault_times(run: &PastRun) -> BTreeMap<u32, (u64, u64)> {
 
 fn faults(page: &Page<'_>) -> Vec<FaultData> {
     let mut lanes: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
-    let mut causes: BTreeMap<u32, String> = BTreeMap::new();
     for event in page.run.events() {
-        match &event.fact {
-            Fact::FaultStart { fault, nodes } => {
-                lanes.insert(*fault, nodes.iter().map(|node| node.0).collect());
-            }
-            Fact::SetOff { fault, cause, .. } => drop(causes.insert(*fault, cause.clone())),
-            _ => {}
+        if let Fact::FaultStart { fault, nodes } = &event.fact {
+            lanes.insert(*fault, nodes.iter().map(|node| node.0).collect());
         }
     }
     let times = fault_times(page.run);
-    let data = |(index, fault): (u32, &sim::fault::Fault)| {
-        let words = describe::fault(fault);
+    let data = |((index, fault), words): ((u32, &sim::fault::Fault), String)| {
         let planned = (fault.start_ns, fault.end_ns);
         let (start_ns, end_ns) = times.get(&index).copied().unwrap_or(planned);
         FaultData {
             name: fault.name.clone(),
-            words: match causes.remove(&index) {
-                Some(cause) => format!("{words}: triggered when {cause}"),
-                None if fault.after.is_some() => format!("{words}: never triggered"),
-                None => words,
-            },
+            words,
             effect: page.happened.met(index),
             kind: fault.inject.word(),
             start_ns,
@@ -321,7 +325,7 @@ fn faults(page: &Page<'_>) -> Vec<FaultData> {
             lanes: lanes.remove(&index).unwrap_or_default(),
         }
     };
-    (0..).zip(&page.run.plan.faults).map(data).collect()
+    (0..).zip(&page.run.plan.faults).zip(page.happened.all_faults(&page.run.plan)).map(data).collect()
 }
 
 /// [`groups`] without the nodes of built-in clients that have nothing to do.

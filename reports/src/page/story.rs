@@ -8,7 +8,7 @@ use crate::run::causality::{Follower, Stamp, id_of, is_key_event};
 use crate::run::logs::Rare;
 use crate::run::loss::{Said, Sighting, Trail};
 use crate::run::past::PastRun;
-use crate::run::words::{Values, is_of_request, loss, moment, one_line, sentence, sentence_with};
+use crate::run::words::{is_of_request, loss, moment, one_line, sentence, sentence_with};
 use invariants::delivery::Confirmed;
 use invariants::processes;
 use render::markup::Markup;
@@ -128,7 +128,7 @@ impl Story {
         let ends =
             ends.flat_map(|law| &law.violations).filter(|end| (first_ns..=last_ns).contains(&end.at_ns));
         broken.extend(ends.map(|end| (end.at_ns, end.message.clone())));
-        let mut steps = Self::steps(run, (id, &is_own), &data.values, &nodes, hops, first_ns..=last_ns);
+        let mut steps = Self::steps(run, (id, &is_own), data, &nodes, hops, first_ns..=last_ns);
         keep_rare_logs(run, data, &mut steps, &nodes, first_ns..=last_ns);
         let violation =
             |(at_ns, text)| StoryStep { at_ns, word: "violation", nodes: Vec::new(), text, cause: None };
@@ -148,11 +148,12 @@ impl Story {
     fn steps(
         run: &PastRun,
         (id, is_own): (Id, &dyn Fn(&Fact) -> bool),
-        values: &Values,
+        data: &Data<'_>,
         nodes: &[NodeIndex],
         hops: &[Hop],
         within: std::ops::RangeInclusive<u64>,
     ) -> Vec<StoryStep> {
+        let values = &data.values;
         let mut steps: Vec<StoryStep> = Vec::new();
         let mut follower = Follower::default();
         let mut hops = hops.iter().peekable();
@@ -165,10 +166,8 @@ impl Story {
             let step = |nodes, text, cause| StoryStep { at_ns, word, nodes, text, cause };
             match &event.fact {
                 Fact::FaultStart { fault, nodes: hit } => {
-                    let fault = run.plan.faults.get(*fault as usize);
-                    let words = fault.map_or(String::new(), |fault| {
-                        format!("fault: {}", scenarios::describe::fault(fault))
-                    });
+                    let words = data.faults.get(*fault as usize);
+                    let words = words.map_or(String::new(), |fault| format!("fault: {}", fault.words));
                     steps.push(step(
                         hit.iter().filter(|node| nodes.contains(node)).copied().collect(),
                         words,

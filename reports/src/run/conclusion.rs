@@ -1,6 +1,6 @@
 //! Summarizes a run on one screen: verdict, violations, faults, and P^N compared with the measured value.
 
-use crate::run::analysis::{Analysis, Subject, Topic, VIOLATIONS_MOST};
+use crate::run::analysis::{Analysis, Line, Subject, Topic, VIOLATIONS_MOST};
 use crate::run::happened::Happened;
 use crate::run::measures::Figures;
 use crate::run::sharing::Sharing;
@@ -97,17 +97,29 @@ impl RunVerdict {
     }
 }
 
-/// The lines below the verdict. What doesn't fit is shown by `-v`, on the page and in JSON.
+/// The labels of the analyses' lines that follow the violations at once: who lost what, and the likely cause.
+const AT_A_GLANCE: [&str; 2] = ["lost", "cause"];
+
+/// The lines below the verdict. The first say what broke, for whom, why, and what to do `next`. What doesn't fit is shown by `-v`,
+/// on the page and in JSON.
 pub(crate) fn lines(
     report: &RunReport,
     (run, analyses): (&Subject<'_>, &[Analysis]),
     sharing: &[Sharing],
     figures: Option<&Figures>,
-    stack: &dyn Stack,
+    (stack, next): (&dyn Stack, Option<&str>),
 ) -> Vec<String> {
     let happened = run.happened;
-    let about = |topic: Topic| analyses.iter().filter(move |one| one.topic == topic).flat_map(summary);
+    let told = |is_wanted: &dyn Fn(&Analysis, &Line) -> bool| {
+        let all = analyses.iter().flat_map(|one| one.summary.iter().map(move |line| (one, line)));
+        let wanted = all.filter(|(one, line)| is_wanted(one, line));
+        Vec::from_iter(wanted.flat_map(|(_, line)| wrapped(line.label, &line.text, line.rows_most)))
+    };
+    let about = |topic: Topic| told(&|one, line| one.topic == topic && !AT_A_GLANCE.contains(&line.label));
     let mut lines = broken(report, happened, &run.broken);
+    lines.extend(AT_A_GLANCE.into_iter().flat_map(|label| told(&|_, line| line.label == label)));
+    // A command stays on one line, so that it can be copied.
+    lines.extend(next.map(|command| format!("{}{command}", line("next", ""))));
     lines.extend(about(Topic::Harm));
     lines.extend(faults(run));
     lines.extend(about(Topic::Events));
@@ -150,9 +162,9 @@ fn lesson(report: &RunReport, stack: &dyn Stack) -> Vec<String> {
     let model = is_model
         .then(|| ("system", "the built-in service, which resizes pictures, acts this out".to_owned()));
     let rows = ["scenario", "variant"].into_iter().zip(described).chain(model);
-    let next = "this variant is meant to fail: run it without `--variant` to compare the safe settings";
+    let note = "this variant is meant to fail: run it without `--variant` to compare the safe settings";
     rows.flat_map(|(label, text)| lines_of(label, &text.replace('\n', " ")))
-        .chain([line("next", next)])
+        .chain([line("note", note)])
         .collect()
 }
 

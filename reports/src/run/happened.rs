@@ -8,6 +8,7 @@ use scenarios::damage::{Damage, Timeline};
 use scenarios::describe;
 use scenarios::minority::Minorities;
 use scenarios::store::Broken;
+use sim::duration_text::readable;
 use sim::fault::{Fault, Inject, Leaders, Member, WHERE_IT_HAPPENED};
 use sim::history::{Down, Event, Fact, Id, NodeIndex, Observer};
 use sim::plan::Plan;
@@ -239,22 +240,41 @@ impl Happened {
     pub(crate) fn faults_after(&self, plan: &Plan, first: &[usize]) -> Vec<String> {
         let mut begun: Vec<_> = self.faults.iter().collect();
         begun.sort_by_key(|(index, began)| (!first.contains(&(**index as usize)), began.at_ns));
-        begun
-            .into_iter()
-            .filter_map(|(index, began)| {
-                let fault = plan.faults.get(*index as usize)?;
-                let (inject, end_ns) = (began.hits(fault, plan), began.end_ns.unwrap_or(fault.end_ns));
-                let taken = Fault { start_ns: began.at_ns, end_ns, after: None, inject, ..fault.clone() };
-                let cause = self.causes.get(index).map(|cause| format!(", triggered when {cause}"));
-                let cause = cause.or_else(|| describe::purpose(plan, fault));
-                // One side of such a cut is a whole role, which has the member too.
-                let has_member = fault.inject.targets().into_iter().any(|name| Member::of(name).is_some());
-                let what =
-                    if has_member { describe::fault_in(plan, &taken) } else { describe::fault(&taken) };
-                let what = began.with_names(what, fault, plan);
-                Some(what + &cause.unwrap_or_default() + &began.met())
+        let told = |(index, began): (&u32, &Began)| Some(self.fault(plan, *index)? + &began.met());
+        begun.into_iter().filter_map(told).collect()
+    }
+
+    /// The plan's fault number `index` with the nodes and times that it really had, if it took effect.
+    pub(crate) fn fault(&self, plan: &Plan, index: u32) -> Option<String> {
+        let (fault, began) = plan.faults.get(index as usize).zip(self.faults.get(&index))?;
+        let (inject, end_ns) = (began.hits(fault, plan), began.end_ns.unwrap_or(fault.end_ns));
+        let taken = Fault { start_ns: began.at_ns, end_ns, after: None, inject, ..fault.clone() };
+        let cause = self.causes.get(&index).map(|cause| format!(", triggered when {cause}"));
+        let cause = cause.or_else(|| describe::purpose(plan, fault));
+        // One side of such a cut is a whole role, which has the member too.
+        let has_member = fault.inject.targets().into_iter().any(|name| Member::of(name).is_some());
+        let what = if has_member { describe::fault_in(plan, &taken) } else { describe::fault(&taken) };
+        Some(began.with_names(what, fault, plan) + &cause.unwrap_or_default())
+    }
+
+    /// The same in a few words: what it did, and when it began.
+    pub(crate) fn fault_in_brief(&self, plan: &Plan, index: usize) -> Option<String> {
+        let (fault, began) = plan.faults.get(index).zip(self.faults.get(&u32::try_from(index).ok()?))?;
+        let what = began.with_names(began.hits(fault, plan).describe(), fault, plan);
+        Some(format!("{what} at {}", readable(began.at_ns)))
+    }
+
+    /// A sentence for each fault of the plan, in its order.
+    pub(crate) fn all_faults(&self, plan: &Plan) -> Vec<String> {
+        let told = |(index, fault): (u32, &Fault)| {
+            self.fault(plan, index).unwrap_or_else(|| match fault.after {
+                Some(_) if !self.causes.contains_key(&index) => {
+                    format!("{}: never triggered", describe::fault(fault))
+                }
+                _ => describe::fault(fault),
             })
-            .collect()
+        };
+        (0..).zip(&plan.faults).map(told).collect()
     }
 
     /// The sentence of the first fault that `is_wanted`, and has hit several nodes.

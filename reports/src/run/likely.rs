@@ -30,17 +30,22 @@ pub(crate) struct Likely {
 
 impl Likely {
     /// The faults and the evidence.
-    fn sentence(&self, plan: &Plan) -> String {
+    fn sentence(&self, plan: &Plan, happened: &Happened) -> String {
         let names =
             self.faults.iter().filter_map(|index| Some(format!("`{}`", plan.faults.get(*index)?.name)));
-        format!("the fault {}, since {}", Vec::from_iter(names).join(" or "), self.evidence)
+        let what = match self.faults[..] {
+            [only] => happened.fault_in_brief(plan, only).map(|what| format!(" ({what})")),
+            _ => None,
+        };
+        let names = Vec::from_iter(names).join(" or ");
+        format!("the fault {names}{}, since {}", what.unwrap_or_default(), self.evidence)
     }
 }
 
 pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     let mut found = Analysis::new("likely-cause", Topic::Cause, "Likely cause");
-    if let Some(sentence) = first(run).map(|likely| likely.sentence(run.plan)) {
-        found.short_line("cause", format!("most likely {sentence}"), 2);
+    if let Some(sentence) = first(run).map(|likely| likely.sentence(run.plan, run.happened)) {
+        found.short_line("cause", format!("most likely {sentence}"), 3);
         found.lead = Some(sentence);
     }
     let entry = |one: Failure<'_>| {

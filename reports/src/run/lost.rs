@@ -20,7 +20,7 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     let trail = Trail::of(first, &run.happened.messages);
     // Otherwise its violation tells as much.
     if !trail.sightings.is_empty() {
-        found.line("", trail.sentence());
+        found.line("trail", trail.sentence());
     }
     let is_unexpected = run.summary.judgements.get(LAW.name) == Some(&Judgement::Unexpected);
     if is_unexpected && run.broken.iter().any(|one| one.shape.ends_with(AS_DOCUMENTED)) {

@@ -170,7 +170,13 @@ fn a_power_loss_is_blamed_for_the_writes_that_it_took() {
     for output in outputs.into_iter().chain([folder.json().to_string()]) {
         has(&output, &["Likely cause", "since a write was there at", "Unsynced data", "appendonly.aof"]);
     }
-    has(&text, &["Likely cause: the fault `power-loss-1`, since a write was there at", "appendonly"]);
+    has(
+        &text,
+        &[
+            "Likely cause: the fault `power-loss-1` (redis-1 loses power at 2s), since a write was there at",
+            "appendonly",
+        ],
+    );
 }
 
 /// A model-made client's facts: message 0.2 is confirmed and read, and after a crash its position has another.
@@ -246,5 +252,42 @@ fn a_lost_message_is_followed_through_its_replicas() {
         ];
         has(&folder.page(), &steps);
         assert_eq!(text.contains("most likely the fault `crash-1`"), last == "0.3", "{text}");
+    }
+}
+
+#[test]
+fn the_first_lines_and_the_headline_tell_one_story_with_one_time_for_the_fault() {
+    needs_programs!();
+    if Command::new("redis-server").arg("--version").output().is_err() {
+        return skip(format_args!("there is no redis-server"));
+    }
+    let scenario = "duration = '5s'\ndrain = '5s'\nworkload.client = 'redis'
+        nodes.cache = { run = 'redis-server --appendonly yes --appendfsync no', ready = 6379 }
+        [[fault]]
+        name = 'outage'
+        after = { fact = 'written', delay = '2700ms' }
+        for = '1s'
+        inject.power-loss = { role = 'cache' }";
+    let folder = Folder::new(scenario, "");
+    let text = folder.says("run x.toml --costs none");
+    let lines = Vec::from_iter(text.lines().skip(1).map(|line| line.trim().split_once(' ').unwrap()));
+    let mut labels = Vec::from_iter(lines.iter().map(|(label, _)| *label));
+    labels.dedup();
+    assert_eq!(labels[..4], ["store", "cause", "next", "fault"], "{text}");
+    let after = |text: &str, start: &str, end: char| {
+        let rest = text.split_once(start).unwrap_or_else(|| panic!("no `{start}` in:\n{text}")).1;
+        rest.split(end).next().unwrap().to_owned()
+    };
+    let time = after(&text, "the fault `outage` (cache-1 loses power at ", ')');
+    has(&text, &[" shrink latest\n"]);
+
+    let page = folder.page();
+    let key = after(&page, "id=\"verdict\">✗ ", ' ');
+    assert_eq!(after(&text, "`", '`'), key, "{text}");
+    assert_eq!(after(page.split_once("class=\"violations\"").unwrap().1, "<code>", '<'), key);
+    let fault = format!("cache-1 loses power from {time} to ");
+    for text in [text, page, folder.says("fuzz x.toml --seeds 1 --jobs 1")] {
+        has(&text, &[&fault]);
+        assert!(!text.contains("is recorded, between"), "{text}");
     }
 }

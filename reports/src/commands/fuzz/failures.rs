@@ -13,7 +13,6 @@ use crate::run::reproduce::{self, Started};
 use crate::run::words::brief;
 use scenarios::{describe, fuzz, replay, usual};
 use sim::plan::Plan;
-use sim::stack::Stack;
 use std::path::Path;
 
 /// Maximum number of faults or settings in a failure's cause.
@@ -44,7 +43,7 @@ pub(super) fn failure(program: &Program, one: &fuzz::Failure, started: &Started,
         story: story.unwrap_or_default(),
         cause: match &one.first.strike {
             Some(strike) => strike.faults.clone(),
-            None => run.as_ref().map(|run| cause(&run.plan, program.stack.as_ref())).unwrap_or_default(),
+            None => run.as_ref().map(|run| cause(program, &run.plan, plan)).unwrap_or_default(),
         },
         leads: plan
             .zip(one.broken.first())
@@ -65,18 +64,27 @@ pub(super) fn failure(program: &Program, one: &fuzz::Failure, started: &Started,
 }
 
 /// The faults of a plan and its changed settings, if there are few.
-fn cause(plan: &Plan, stack: &dyn Stack) -> Vec<String> {
-    let mut cause = match describe::faults(plan) {
-        faults if faults.len() <= CAUSES_MOST => faults,
-        faults => vec![format!("{} faults", faults.len())],
+fn cause(program: &Program, plan: &Plan, stored: Option<&str>) -> Vec<String> {
+    let mut cause = match plan.faults.len() {
+        ..=CAUSES_MOST => timed(program, plan, stored).unwrap_or_else(|| describe::faults(plan)),
+        faults => vec![format!("{faults} faults")],
     };
-    let changed = usual::changed(plan, stack);
+    let changed = usual::changed(plan, program.stack.as_ref());
     let changed = changed.iter().map(|changed| format!("{}={}", changed.name, changed.value));
     let changed: Vec<String> = changed.take(CAUSES_MOST).collect();
     if !changed.is_empty() {
         cause.push(format!("with {}", changed.join(" ")));
     }
     cause.iter().map(|cause| brief(cause)).collect()
+}
+
+/// The faults with their real times, if some wait for a trigger, and the `stored` run is short.
+fn timed(program: &Program, plan: &Plan, stored: Option<&str>) -> Option<Vec<String>> {
+    let stored = stored.filter(|_| plan.faults.iter().any(|fault| fault.after.is_some()))?;
+    let run = PastRun::find(stored, &program.store(), program.stack.as_ref()).ok()?;
+    (run.capsule.events <= EVENTS_MOST).then_some(())?;
+    let named = plan.faults.iter().zip(Happened::of(run.events()).all_faults(plan));
+    Some(named.map(|(fault, words)| format!("{}  {words}", fault.name)).collect())
 }
 
 /// What the analyses say of the cause of the violation `root`, if the `stored` run is short.

@@ -1,7 +1,7 @@
 //! The title of a run's page: what a user notices, for readers who don't know the laws.
 
 use super::super::Page;
-use super::super::data::Data;
+use super::super::data::{Data, is_about};
 use crate::run::words::{brief, loss, one_line};
 use invariants::recovers;
 use sim::text::{counted, length};
@@ -48,6 +48,11 @@ fn harm(page: &Page<'_>, data: &Data<'_>) -> Option<String> {
         return Some(format!("{share} {} lost{}", were(data.messages.lost().count()), data.messages.place()));
     }
     if let Some((first, others)) = data.lost_writes.split_first() {
+        // No line below would explain a key that no violation names.
+        if !data.broken.first().is_some_and(|broken| is_about(broken, first)) {
+            let count = data.lost_writes.len();
+            return Some(format!("{} {} lost", counted(count, "confirmed write"), were(count)));
+        }
         let first = loss(first);
         return Some(match others.len() {
             0 => first,
