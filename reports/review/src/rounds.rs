@@ -2,6 +2,12 @@
 //!
 //! A rule that stops at the first interval which misses its target would stop on luck too often. So rounds are few, and a claim
 //! counts as decided only at a stricter confidence than the answer has.
+//!
+//! A review begins with two seeds for each event and each place that it can hit. Each round doubles the seeds of the events
+//! that narrow the interval of an undecided claim most. Sometimes harmless runs can't prove a claim, while one run that loses
+//! data would refute it. The review then adds runs of the events that take down all replicas of the claim, until one run loses
+//! data. A mitigation gets all seeds of an event that loses data in only some runs. Runs that differ only in the name of a feed
+//! or a release are made once.
 
 use crate::alike;
 use crate::answer::{ClaimVerdict, Figure};

@@ -4,6 +4,14 @@
 //! changed files --diff--> edits --new version with probes--> outlines, hits --tally--> Reach
 //! edits --conditions--> lost conditions --old version with probes--> outlines, hits --sides--> OneSided
 //! ```
+//!
+//! Python's probes are marks that are added when a changed module is compiled, and PHP's are marks in the simulated copy of a
+//! file. Ruby has `TracePoint`. Node, Go and the JVM have breakpoints, which Go's line table or a JVMTI agent places.
+//!
+//! A program may compile its sources itself. So in Node, the probe looks for the text of each changed file in all scripts that
+//! the program compiles, whatever their names. That covers `vm.Script`, `vm.runInContext`, `vm.compileFunction`, `new Function`
+//! and `eval`. The loader may put a wrapper around the text, and may drop a byte order mark, a `#!` line, or white space at
+//! both ends.
 
 mod answers;
 mod conditions;

@@ -3,6 +3,20 @@
 //! ```text
 //! studies, reach --choice--> questions --new version--> harms --old version--> new harms --take back--> findings
 //! ```
+//!
+//! Two comparisons need no fault. The first fails if a request no longer syncs its files before its answer. It only warns if
+//! the request still syncs another file, or calls a store or service, since the unsynced files may then be a cache. A file that
+//! only the new version writes needn't be synced. If the old version synced a file's content but not its folder, the loss of
+//! that sync warns too. Files that stay open count too, such as a log of accounts. The files of a request's job are compared
+//! when that job has ended.
+//!
+//! The second fails if a repeated write now adds a row with a sent value. It only warns about files, about other rows, and
+//! about sessions: the rows of a request with a password, and those that later requests log in with. It also only warns if the
+//! old version answered differently, or if both versions make the same calls in their recordings, as they mostly do with
+//! SQLite. Empty values and flags don't count as sent. A word of the path counts if it looks like an ID, or if an earlier body
+//! or query had it. A write that has a question of its own about repeats, such as one with an idempotency key, is left to that
+//! question. One that waits for a timer isn't repeated. A check that a server keeps only in its memory isn't compared, since
+//! the recording has already filled that memory.
 
 mod blame;
 mod choice;

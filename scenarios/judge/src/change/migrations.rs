@@ -1,6 +1,8 @@
 //! The faults of migrations: a kill after each commit, and two replicas that start at once.
 //!
 //! A migration is whatever a new version writes to a database before it gets a request.
+//!
+//! Statements that the old version also sends at each start don't count as a migration.
 
 use super::agenda::{Item, MigrationFault, Probe, killed};
 use super::examiner::{Examiner, Origin};

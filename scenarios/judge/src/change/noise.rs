@@ -1,5 +1,10 @@
 //! Before a value that no user has sent can fail, the old version repeats its request. A field, a column or a write that
 //! varies there is noise.
+//!
+//! It gets the requests up to the one in question again, in 8 to 32 copies of the simulation. If that request is a read, it
+//! is sent another 16 to 64 times. The costlier the requests are, the fewer repeats they get. A field that varies in these
+//! repeats is masked for that operation. So is a column of users' rows that varies, and a row that a request changes in only
+//! some runs, such as one with a time in whole seconds.
 
 use super::news::in_branch;
 use super::outcome::{Outcome, send};

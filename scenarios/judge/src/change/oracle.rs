@@ -1,4 +1,7 @@
 //! Judges the outcome of one request by those of both versions. Its values are compared by [`versions`].
+//!
+//! If the old version doesn't give the status that the smoke test demands, that status passes in every stage. The request
+//! then counts as not judged, unless the change adds its route.
 
 use super::Harm;
 use super::outcome::Outcome;

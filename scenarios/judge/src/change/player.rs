@@ -1,4 +1,8 @@
 //! Sends recorded requests to another version as their client would: with the cookies, links and hidden fields that it serves.
+//!
+//! - Sessions may end in the control too, for example because they are kept in the replaced container. In that case, a client
+//!   that is turned away logs in again, fetches the tokens of its forms anew, and retries.
+//! - If the team's Hurl files capture values from answers or mails, clients capture them anew in each run.
 
 use crate::requests::html::Page;
 use crate::requests::hurl::{Captured, Capturing};

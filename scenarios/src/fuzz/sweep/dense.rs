@@ -1,4 +1,9 @@
 //! Dense runs: each draws its workload, the settings of its servers, and many short [faults].
+//!
+//! A cluster boots once for each set of settings. If runs share their boots, one set in three keeps the plain settings, since a
+//! snapshot can also heal a damaged replica. Some runs restart nothing, since a restart heals whatever is wrong in memory. In
+//! others, most faults hit the same node. The first run draws no options, since one such as flushing every message could hide a
+//! loss that the team's own setup has.
 
 mod aimed;
 mod faults;

@@ -1,4 +1,9 @@
 //! The names that a change replaces by others.
+//!
+//! A condition isn't listed if it has only moved or been reformatted, or if its variables are renamed. A variable counts as
+//! renamed if its name also changes where it gets its value, or if a wholly new name replaces it in several places. A member,
+//! function or constant counts as renamed only with its definition. In Go, the function whose result is tested belongs to the
+//! condition, if it is called in the same line or the one above.
 
 use super::diff::{Line, indent};
 use super::tokens::{CONDITIONS, assignment, assigns, is_code, is_member, is_name, words};

@@ -1,4 +1,12 @@
 //! Gives each changed line to its statement, and each run of that to its request.
+//!
+//! Deleted lines can't run, so the nearest remaining line of their block counts in their place. If only the parameters or
+//! decorators of a function have changed, that counts as one changed line. If no program opens a file, all its changed lines
+//! are unreached, and the list doesn't name their functions.
+//!
+//! In the script that a program starts with, and in PHP files, lines outside functions are measured, unless they run only when
+//! a server starts. A line of PHP that has only HTML is listed with the declarations, unless it comes before its function's
+//! first statement.
 
 use super::edits::{Edit, Edits};
 use super::{Function, Obstacle, Offer, Reach, Unmeasured, Unreached};

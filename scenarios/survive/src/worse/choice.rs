@@ -1,4 +1,8 @@
 //! Which questions a change touches, the likeliest first, and how many of them a pull request can afford.
+//!
+//! Harm is likeliest in the races of changed operations, and under faults in operations that make other calls than before.
+//! hogwash prefers those questions, and asks as many questions as fit a budget. The budget counts simulated work and not time,
+//! so a slow host asks the same questions as a fast one.
 
 use super::Order;
 use super::operations::Operations;

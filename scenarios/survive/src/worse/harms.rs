@@ -1,4 +1,12 @@
 //! The harms of an answer, by place and before any grouping, so that a known one hides no new one.
+//!
+//! When a question shows harm, hogwash asks the old version the same question: it injects the same fault, holds a race's
+//! request at the same call, or begins with the same poison. If a route was only renamed, hogwash recognises it by the calls
+//! that it makes.
+//!
+//! Harm is compared by table, column and operation, and for each order of a race's calls that does harm. So a race that the old
+//! version has too doesn't hide a new one. Two server errors in a race count as different harms only if the held call and the
+//! logged error both differ.
 
 use super::operations::Operations;
 use crate::answer::{Answer, Broken, Served};

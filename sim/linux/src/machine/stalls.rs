@@ -3,6 +3,10 @@
 //! A *site* is an atomic instruction, a system call or a line of Python or Java, together with its callers. Only some visits of a
 //! site are sampled: [traps] vanish when they are hit, and calls have counters in the shared page. The [`Chooser`] says when a site
 //! is sampled again, and which visits become stalls.
+//!
+//! The same instruction is another site if other functions have called it, so each place that locks a mutex is a site of its
+//! own. If the fault covers a single node, a thread stalls only while another one can run. So a program that starts with one
+//! thread doesn't use up the fault's time.
 
 mod choice;
 mod code;

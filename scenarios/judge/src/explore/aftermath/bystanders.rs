@@ -1,4 +1,10 @@
 //! Entities that a lasting cause has nothing to do with. They are followed by their texts and IDs, through reads and stores.
+//!
+//! The judge compares the poisoned system with a *control*: a copy of the system from the same moment, which gets no poison.
+//! In both, it creates two unrelated entities, the *bystanders*, one before the poison and one after it. Despite the poison,
+//! reads must still show the bystanders, an ordinary read must give the same values, and timers must still do their work for
+//! them. hogwash recognises each bystander by its text or its ID. If a proxy's cache answers the request, or a cache spares it
+//! a query or a call, hogwash first lets that cache expire.
 
 use super::Stop;
 use super::ordinary::Ordinary;

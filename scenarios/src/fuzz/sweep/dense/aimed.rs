@@ -1,4 +1,9 @@
 //! Faults that wait for a moment which a random time would seldom hit: a system call, or an operation of the clients.
+//!
+//! Faults that wait for operations let a rare one, such as a compaction or a change of members, meet a fault as often as a
+//! write does. Rare calls are those of a snapshot or of a log's truncation. In some runs, the disk is full from such a call on,
+//! and the node is then restarted. Runs that kill at calls use nearly all operations, since a kill can only interrupt code that
+//! runs.
 
 use super::faults::{Faults, Kind};
 use crate::fuzz::sweep::mixes::draw;

@@ -2,6 +2,14 @@
 //!
 //! Replication is easy while all take part. Its hard cases need a history: a write that reached no quorum, a member that leads just
 //! after it has caught up, or a quorum of those that know least. A random walk comes by each within some steps.
+//!
+//! A step after which the cluster has a quorum lasts about as long as a failover, which is timed once by cutting the leader
+//! off. A walk writes each key once, so that no later write hides a lost one. In a *rough* walk, a returning member often has a
+//! slow disk or slow links, and the next step may follow at once. So operators' actions and further faults meet it while it
+//! catches up.
+//!
+//! A *relay* is a walk in a fixed order. The member that most likely leads loses its quorum for a moment, and the same follower
+//! then returns. Next, that leader leaves, and the member with the oldest data takes its place.
 
 use super::faults::{Faults, Kind};
 use crate::fuzz::sweep::mixes::draw;
