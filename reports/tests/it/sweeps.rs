@@ -183,9 +183,9 @@ fn digests(lines: &[Value]) -> Vec<&str> {
 fn a_sweep_searches_until_its_time_is_up_and_the_next_one_makes_new_runs() {
     needs_programs!();
     let folder = Folder::new("serve $(date +%s%N); sleep 999", "");
-    let begun = std::time::Instant::now();
     let (_, all) = folder.fuzz("x.toml --sweep");
-    let limit = format!("--time-limit {}s", 3 * begun.elapsed().as_secs() + 3);
+    let limit =
+        format!("--time-limit {}s", 3 * all.last().unwrap()["wall-ns"].as_u64().unwrap() / 1_000_000_000 + 3);
     let (_, again) = folder.fuzz("x.toml --sweep");
     let repeats = [&all, &again].map(|lines| lines.last().unwrap()["sweeps"][0]["is-repeated"] == true);
     assert_eq!(repeats, [false, true]);

@@ -1,6 +1,7 @@
 //! The CI templates are valid YAML, their commands exist, and the tasks of the Slurm script make up a whole
 //! batch.
 #![cfg(unix)]
+#![expect(clippy::disallowed_methods, reason = "tests write files of the machine")]
 
 use clap::Parser as _;
 use hogwash::cli::Cli;
