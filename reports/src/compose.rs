@@ -73,8 +73,7 @@ pub(crate) fn of_entry(program: &Program, entry: &Entry, with_faults: bool) -> R
             eprintln!("{text}");
         }
     };
-    let selection =
-        Selection { tests_cluster: true, follows_messages: with_faults, ..entry.selection(program) };
+    let selection = Selection { tests_cluster: true, follows_messages: true, ..entry.selection(program) };
     let images = Images { sources: &program.images, may_build: entry.flags.build };
     let mut project = Project::read_with(path, &selection, Some(images))?;
     project.notes.iter().for_each(|note| say(&format!("note: {note}")));

@@ -2,6 +2,7 @@
 
 mod change;
 mod deal;
+mod pipeline;
 mod prey;
 pub(crate) mod stalls;
 
@@ -119,6 +120,7 @@ pub(crate) fn plain(
         nodes,
     };
     stalls::complete(&mut plan);
+    pipeline::complete(&mut plan);
     let open = Open::of(&mut plan, stack, &given, is_sweep);
     Ok((plan, open))
 }

@@ -13,6 +13,8 @@ pub const BOOT: &str = "workload.boot";
 pub const LATE: &str = "workload.late";
 /// The setting with the seed of the workload, if that isn't the plan's.
 pub const SEED: &str = "workload.seed";
+/// The setting with the seed of the simulation, if plans with different seeds are to share their boot.
+pub const SHARED_SEED: &str = "workload.boot-seed";
 
 impl Plan {
     /// All that a run of it knows during its boot; `None` if it knows everything from the start.
@@ -23,6 +25,7 @@ impl Plan {
         settings.retain(|name, _| !self.is_late(name));
         Some(Self {
             variant: None,
+            seed: self.settings.get(SHARED_SEED).and_then(|seed| seed.parse().ok()).unwrap_or(self.seed),
             duration_ns,
             drain_ns: 0,
             expect: BTreeMap::new(),

@@ -21,7 +21,7 @@ pub use effects::{Limit, Manner};
 pub use fact::Fact;
 pub use failure::{FailureKind, Then};
 pub use fields::{Down, Stage};
-pub use flows::{Channel, Hop};
+pub use flows::{Channel, Hop, Upset};
 pub use gauge::Gauge;
 pub use logs::{Ground, Lag};
 pub use released::ProgramEnd;

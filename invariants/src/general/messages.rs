@@ -7,10 +7,12 @@ mod accept;
 mod cause;
 mod cures;
 mod ledger;
+mod settings;
 mod story;
 
 pub use accept::{ACCEPT, check_accepted};
 pub use ledger::Ledger;
+pub use settings::{POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, first_of, second_of};
 
 use crate::effects::{Damage, signed};
 use crate::verdict::Violations;
@@ -37,6 +39,10 @@ struct Messages {
     troubles: Troubles,
     accepted: Accepted,
     has_faults: bool,
+    /// Whether a consumer without a place for poison may end at it.
+    may_halt: bool,
+    /// The topics that are no flows, and why, each on a line.
+    others: Vec<String>,
     /// By topic, why its messages aren't judged.
     unfollowed: Vec<(String, String)>,
     is_tallied: bool,
@@ -50,6 +56,8 @@ struct Judged {
     messages: u64,
     /// By topic and remark, the number of messages that are irregular, and no failure.
     remarks: BTreeMap<(String, &'static str), usize>,
+    /// By topic, the poison that its consumer ends at, if that is no failure.
+    halts: BTreeMap<String, String>,
     /// The number of those that may still get their effects.
     open: usize,
 }
@@ -61,6 +69,8 @@ impl Messages {
             troubles: Troubles::new(plan),
             accepted: Accepted::of(plan),
             has_faults: !plan.faults.is_empty(),
+            may_halt: plan.settings.get(POISON).is_some_and(|word| word == settings::AUTO),
+            others: Vec::new(),
             unfollowed: Vec::new(),
             is_tallied: false,
             result: Judged::default(),
@@ -111,6 +121,15 @@ impl Messages {
         let (flow, effect, _) = case;
         if self.accepted.has(cause.harm(), &flow.topic) {
             return judged.remark(flow, cause.harm().remark());
+        }
+        // Without a place for a message that it can't handle, a consumer can only end or lose it.
+        if let Cause::Halted(Some(poison)) = cause
+            && self.may_halt
+            && poison.ends_consumer
+            && flow.spare.is_none()
+        {
+            judged.halts.entry(flow.topic.clone()).or_insert_with(|| story::halt(flow, effect, poison));
+            return;
         }
         let shape = format!("{}: {}: {}", cause.word(), flow.topic, effect.name);
         // One message shows a bug best.
@@ -201,6 +220,7 @@ impl Invariant for Messages {
         self.troubles.observe(event);
         match &event.fact {
             Fact::Unfollowed { topic, reason } => self.unfollowed.push((topic.clone(), reason.clone())),
+            Fact::NoFlow { topic, reason } => self.others.push(format!("{topic} is no flow: {reason}")),
             Fact::Tallied { is_final } => {
                 (self.result, self.is_tallied) = (self.judge(event.at_ns, *is_final), true);
             }
@@ -216,7 +236,8 @@ impl Invariant for Messages {
     fn remark(&self) -> Option<String> {
         let remarks = self.result.remarks.iter();
         let remarks = remarks.map(|((topic, remark), count)| format!("{remark}: {count} of {topic}"));
-        let lines = Vec::from_iter(self.ledger.flows.values().map(Flow::line).chain(remarks));
+        let flows = self.ledger.flows.values().map(Flow::line).chain(self.others.iter().cloned());
+        let lines = Vec::from_iter(flows.chain(remarks).chain(self.result.halts.values().cloned()));
         (!lines.is_empty()).then(|| lines.join("\n"))
     }
 

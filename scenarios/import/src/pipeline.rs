@@ -15,13 +15,22 @@ const SECONDS: u64 = 300;
 /// The share of the seeds that have each fault.
 const CHANCE: f64 = 0.375;
 
+/// The fault during which the programs crash.
+const HUNG_STORE: &str = "hung-store";
+
+/// A name, the step of a message that it waits for and how often, its length, and what it injects. Those that wait for more steps
+/// come later in a run.
+type Fault = (&'static str, &'static str, u32, &'static str, String);
+
 /// A broker beside the team's own programs. Its lists have roles.
 pub(super) struct Pipeline {
     programs: Vec<String>,
     brokers: Vec<String>,
     stores: Vec<String>,
-    /// Whether the seed decides on poison, since the file doesn't.
-    draws_poison: bool,
+    /// The programs of which a second copy may run.
+    scalable: Vec<String>,
+    /// The keys of `[workload]` that the file has.
+    given: Vec<String>,
 }
 
 impl Pipeline {
@@ -47,20 +56,34 @@ impl Pipeline {
         let given = |key: &str| {
             project.workload.iter().find(|(name, _)| name == key).map(|(_, value)| value.trim_matches('"'))
         };
+        let is_coded = |one: &Service| !one.mounts.is_empty() || one.recipe.is_some();
         // A cluster's file often has one idle container for its operator.
-        let has_code = own.len() > 1
-            || own.iter().any(|one| !one.mounts.is_empty() || one.recipe.is_some() || one.is_shipped());
+        let has_code = own.len() > 1 || own.iter().any(|one| is_coded(one) || one.is_shipped());
+        // A stock image with a port, such as a broker's console, may stand beside a producer and a consumer.
+        let (portless, serving): (Vec<&Service>, Vec<_>) =
+            own.iter().copied().filter(|one| is_coded(one)).partition(|one| one.ports.is_empty());
+        let has_front = workload::front(project).is_some() && (portless.len() < 2 || !serving.is_empty());
         let is_guessed = arguments.follows_messages
             && project.cluster.is_none()
             && given("client").or(given("target")).is_none()
             && !project.names_requests()
-            && (given("sample").is_some() || has_code && workload::front(project).is_none());
+            && (given("sample").is_some() || has_code && !has_front);
         let roles = |servers: Vec<(String, _)>| servers.into_iter().map(|(role, _)| role).collect();
+        // A broker's image has programs too, such as Kafka Connect, which need a file of the team.
+        let is_tool = |service: &&Service| {
+            service.known().is_some_and(|product| product.kind == Kind::Broker)
+                && !(service.runs_server() || is_job(service) || service.mounts.is_empty())
+        };
+        let is_scalable = |one: &&&Service| {
+            let is_single = one.deployment.replicas == 1 && one.named_volumes.is_empty();
+            is_single && one.outer_ports.is_empty() && one.deployment.hostname.is_none()
+        };
         let pipeline = Self {
-            programs: own.into_iter().map(Service::role).collect(),
+            scalable: own.iter().filter(is_scalable).map(|service| service.role()).collect(),
+            programs: own.into_iter().chain(all.iter().filter(is_tool)).map(Service::role).collect(),
             brokers: roles(brokers),
             stores: roles(stores),
-            draws_poison: given("poison-messages").is_none(),
+            given: project.workload.iter().map(|(key, _)| key.clone()).collect(),
         };
         let is_whole = !pipeline.brokers.is_empty() && !pipeline.programs.is_empty();
         (is_whole && (is_guessed || given("client") == Some(CLIENT))).then_some(pipeline)
@@ -79,14 +102,45 @@ impl Pipeline {
         [("client", quoted(CLIENT)), ("draw", quoted("false"))]
     }
 
-    /// Its faults. Each waits for a step of a message, and those with a higher number come later in a run.
+    /// Its faults, and the settings of its other troubles.
     pub(super) fn faults(&self) -> String {
+        let mut text = "\n[settings]\n".to_owned();
+        let scalable = self.scalable.join(", ");
+        let is_given = |key: &str| self.given.iter().any(|given| given == key);
+        let second = if scalable.is_empty() && !is_given("scalable") { "" } else { "false | false | true" };
+        let settings = [
+            ("poison-messages", "false | auto"),
+            ("refuse-writes", "false | true"),
+            ("second-consumer", second),
+            ("scalable", &scalable),
+        ];
+        for (key, value) in settings.into_iter().filter(|(key, value)| !is_given(key) && !value.is_empty()) {
+            let _ = writeln!(text, "\"workload.{key}\" = {}", quoted(value));
+        }
+        for (name, step, nth, length, inject) in [self.of_programs(), self.of_servers()].concat() {
+            let _ = write!(
+                text,
+                "\n[[fault]]\nname = \"{name}\"\nchance = {CHANCE}\nafter = {{ message = \"{step}\", nth = {nth} }}\n\
+                 for = \"{length}\"\ninject.{inject}\n"
+            );
+        }
+        if !self.stores.is_empty() {
+            let _ = write!(
+                text,
+                "\n# A consumer may acknowledge in the background while its work waits.\n[[fault]]\nname = \"crash-at-hung-store\"\n\
+                 after = {{ fault-start = \"{HUNG_STORE}\", delay = \"6s..11s\" }}\nfor = \"1s..3s\"\ninject.crash = {}\n",
+                all_of(&self.programs)
+            );
+        }
+        text
+    }
+
+    fn of_programs(&self) -> Vec<Fault> {
         let here = format!("{{ nodes = [\"{WHERE_IT_HAPPENED}\"] }}");
-        let one_of = |roles: &[String]| format!("{{ role = \"{}\", count = 1 }}", roles.join(", "));
-        let (brokers, crash) =
-            (format!("{{ role = \"{}\" }}", self.brokers.join(", ")), format!("crash = {here}"));
-        let everyone = [&self.programs[..], &self.brokers, &self.stores].concat().join(", ");
-        let mut faults = vec![
+        let (brokers, crash) = (all_of(&self.brokers), format!("crash = {here}"));
+        let unreachable = format!("cut = {{ from = {here}, to = {brokers}, both-ways = true }}");
+        let unanswered = format!("cut = {{ from = {brokers}, to = {here}, both-ways = false }}");
+        vec![
             ("crash-after-delivery", "delivered", 1, "1s..3s", crash.clone()),
             ("crash-after-write", "written", 1, "1s..3s", crash.clone()),
             ("crash-after-commit", "committed", 1, "1s..3s", crash.clone()),
@@ -94,49 +148,35 @@ impl Pipeline {
             ("stop-of-consumer", "delivered", 3, "11s..15s", format!("graceful-stop = {here}")),
             ("crash-of-a-program", "delivered", 4, "2s..8s", format!("crash = {}", one_of(&self.programs))),
             ("slow-consumer", "written", 3, "8s..50s", format!("pause = {here}")),
-            (
-                "late-acknowledgement",
-                "committed",
-                2,
-                "3s..20s",
-                format!("cut = {{ from = {here}, to = {brokers}, both-ways = true }}"),
-            ),
+            ("late-acknowledgement", "committed", 2, "3s..20s", unreachable),
             ("crash-of-producer", "confirmed", 5, "1s..3s", crash),
-            (
-                "late-confirmation",
-                "sent",
-                6,
-                "3s..20s",
-                format!("cut = {{ from = {brokers}, to = {here}, both-ways = false }}"),
-            ),
-            ("crash-of-broker", "delivered", 7, "1s..5s", format!("crash = {}", one_of(&self.brokers))),
-            (
-                "shared-power-loss",
-                "delivered",
-                9,
-                "1s..3s",
-                format!("power-loss = {{ role = \"{everyone}\" }}"),
-            ),
+            ("late-confirmation", "sent", 6, "3s..20s", unanswered),
+        ]
+    }
+
+    fn of_servers(&self) -> Vec<Fault> {
+        let everyone = all_of(&[&self.programs[..], &self.brokers, &self.stores].concat());
+        let (broker, store) = (one_of(&self.brokers), one_of(&self.stores));
+        let mut faults = vec![
+            ("crash-of-broker", "delivered", 7, "1s..5s", format!("crash = {broker}")),
+            ("power-loss-of-broker", "sent", 9, "1s..5s", format!("power-loss = {broker}")),
+            ("shared-power-loss", "delivered", 9, "1s..3s", format!("power-loss = {everyone}")),
         ];
         if !self.stores.is_empty() {
-            faults.push((
-                "crash-of-store",
-                "delivered",
-                2,
-                "1s..5s",
-                format!("crash = {}", one_of(&self.stores)),
-            ));
-            faults.push(("slow-store", "written", 2, "3s..15s", format!("pause = {}", one_of(&self.stores))));
+            faults.extend([
+                ("crash-of-store", "delivered", 2, "1s..5s", format!("crash = {store}")),
+                ("slow-store", "written", 2, "3s..15s", format!("pause = {store}")),
+                (HUNG_STORE, "written", 4, "12s", format!("pause = {store}")),
+            ]);
         }
-        let poison = "\n[settings]\n\"workload.poison-messages\" = \"false | true\"\n";
-        let mut text = if self.draws_poison { poison.to_owned() } else { String::new() };
-        for (name, step, nth, length, inject) in faults {
-            let _ = write!(
-                text,
-                "\n[[fault]]\nname = \"{name}\"\nchance = {CHANCE}\nafter = {{ message = \"{step}\", nth = {nth} }}\n\
-                 for = \"{length}\"\ninject.{inject}\n"
-            );
-        }
-        text
+        faults
     }
+}
+
+fn all_of(roles: &[String]) -> String {
+    format!("{{ role = \"{}\" }}", roles.join(", "))
+}
+
+fn one_of(roles: &[String]) -> String {
+    format!("{{ role = \"{}\", count = 1 }}", roles.join(", "))
 }

@@ -42,6 +42,8 @@ mod unpromised;
 mod volatile;
 mod without_cache;
 
+pub(crate) use strikes::{UNAVAILABLE, refuse};
+
 pub(crate) use lab::Lab;
 pub(crate) use startup::Interruption;
 

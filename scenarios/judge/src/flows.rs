@@ -4,7 +4,7 @@
 //! wire --decode--> messages --time without faults--> flows --faults--> each message's hops and effects --> the law `messages`
 //! ```
 //!
-//! Each run begins without faults, until its flows are learned. Then the steps of messages trigger the plan's faults, one after
+//! Each run begins without faults, until its flows are learned. Runs share that time as their [boot](sim::boot). Then the steps of messages trigger the plan's faults, one after
 //! the other. When those are over, the stores are read until each message has its effects, or has had its time.
 
 mod aims;
@@ -17,21 +17,25 @@ mod shelves;
 mod tally;
 mod totals;
 mod trail;
+mod upsets;
 
 use crate::clock::{now, now_ns};
 use crate::observe::Application;
 use aims::Aims;
 use flow::Flow;
 use heard::{Door, Heard, What};
-use invariants::messages::{ACCEPT, Ledger, check_accepted};
+use invariants::messages::{
+    ACCEPT, Ledger, POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, check_accepted,
+};
 use learn::Lesson;
-use sender::{POISON, SAMPLE, SAMPLE_TO, Sample};
+use sender::{SAMPLE, SAMPLE_TO, Sample};
 use shelves::{Shelves, Writers};
 use sim::history::Fact;
+use sim::rng::Stream;
 use sim::stack::{Client, Deployment, Task};
 use sim::time::sleep;
 use sim::{control, fault};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -50,6 +54,26 @@ const LAST_LOOK: Duration = Duration::from_secs(10);
 
 const NO_MESSAGE: &str = "no message flows. Messages can come from a producer in the file that keeps running, from a `sample` \
     message in hogwash.toml, or from recorded requests in `hogwash survive`. To test a broker or store alone, name a `client`";
+
+/// The pause between two looks at the [`Phase`].
+const POLL: Duration = Duration::from_millis(100);
+/// The setting with the steps of a rollout, whose operator ends the load.
+const ROLLOUT: &str = "workload.rollout-steps";
+
+/// How far the follower of this world has got.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Phase {
+    Unstarted,
+    Learning,
+    WithoutFlows,
+    Following,
+    Done,
+}
+
+thread_local! {
+    /// Each world has its own thread.
+    static PHASE: Cell<Phase> = const { Cell::new(Phase::Unstarted) };
+}
 
 /// What the task at the network and the one that reads the stores share.
 struct Follower {
@@ -73,33 +97,58 @@ struct Follower {
 pub fn check(deployment: &Deployment) -> Result<(), String> {
     let are_followed = deployment.workload().work == sim::description::Work::Flows;
     let is_set = |name: &&str| !["", "false"].contains(&deployment.setting(name));
-    if let Some(name) = [ACCEPT, SAMPLE, SAMPLE_TO, POISON].into_iter().find(is_set).filter(|_| !are_followed)
-    {
+    let names = [ACCEPT, SAMPLE, SAMPLE_TO, POISON, REFUSE_WRITES, SECOND_CONSUMER, SCALABLE];
+    if let Some(name) = names.into_iter().find(is_set).filter(|_| !are_followed) {
         return Err(format!("`{name}` needs `client = \"messages\"`"));
     }
+    upsets::check(deployment)?;
     Sample::of(deployment)?;
     check_accepted(deployment.setting(ACCEPT))
+}
+
+/// Whether the flows are learned, and their messages are being followed.
+pub fn has_flows() -> bool {
+    PHASE.get() == Phase::Following
+}
+
+/// Ends when the flows of the programs are learned, which serve once they are `ready`.
+pub fn learn_flows(deployment: Arc<Deployment>, ready: Task) -> Task {
+    Box::pin(until(Phase::WithoutFlows, deployment, ready))
 }
 
 /// Runs one client. The first follows the messages of the programs, which serve once they are `ready`.
 pub fn follow(Client { index, deployment, .. }: Client, ready: Task) -> Task {
     Box::pin(async move {
         // After a restart, the connections couldn't be decoded from their first bytes.
-        let Some(node) = control::current().filter(|node| index == 0 && control::process(*node) == Some(1))
-        else {
-            return;
-        };
-        // Its state belongs to this thread.
-        let _ = control::spawn(node, run(deployment, ready)).await;
+        if index == 0 && control::current().and_then(control::process) == Some(1) {
+            until(Phase::Done, deployment, ready).await;
+        }
     })
 }
 
+/// Starts the follower, unless it runs, and waits for `phase`.
+async fn until(phase: Phase, deployment: Arc<Deployment>, ready: Task) {
+    if let Some(node) = control::current().filter(|_| PHASE.get() == Phase::Unstarted) {
+        PHASE.set(Phase::Learning);
+        // Its state belongs to this thread.
+        control::spawn(node, async {
+            run(deployment, ready).await;
+            PHASE.set(Phase::Done);
+        });
+    }
+    while PHASE.get() < phase {
+        sleep(POLL).await;
+    }
+}
+
 async fn run(deployment: Arc<Deployment>, ready: Task) {
+    crate::stores::read_everything();
     let application = Application::new(deployment.clone());
-    let (sample, has_poison) = (Sample::of(&deployment).ok().flatten(), deployment.flag(POISON));
+    upsets::hold_back_seconds(&application);
+    let sample = Sample::of(&deployment).ok().flatten();
     let follower = Rc::new(RefCell::new(Follower {
         trail: Trail::new(&deployment, BTreeMap::new()),
-        deployment,
+        deployment: deployment.clone(),
         writers: Writers::default(),
         backlog: Some(Vec::new()),
         aims: Aims::default(),
@@ -116,18 +165,47 @@ async fn run(deployment: Arc<Deployment>, ready: Task) {
     let mut shelves = Shelves::new(application);
     let lesson = learn(&follower, &mut shelves).await;
     follower.borrow_mut().begin(&lesson);
-    if lesson.flows.is_empty() {
-        return control::end_load();
+    PHASE.set(if lesson.flows.is_empty() { Phase::WithoutFlows } else { Phase::Following });
+    let deployment = deployment.booted().await;
+    follower.borrow_mut().deployment = deployment;
+    if !lesson.flows.is_empty() {
+        trouble(&follower, &shelves, &lesson.flows).await;
     }
-    while !fault::are_over() && !follower.borrow_mut().aims.are_spent() {
+    control::end_load();
+    if !lesson.flows.is_empty() {
+        settle(&follower, &mut shelves, &lesson.flows).await;
+    }
+}
+
+/// Lets the plan's faults and the troubles of its settings happen, one after the other.
+async fn trouble(follower: &RefCell<Follower>, shelves: &Shelves, flows: &[Flow]) {
+    let deployment = follower.borrow().deployment.clone();
+    let second = match deployment.flag(SECOND_CONSUMER) {
+        true => upsets::Second::join(follower, flows).await,
+        false => None,
+    };
+    follower.borrow_mut().aims = Aims::new(&deployment, flows, stream(&deployment, "aims"));
+    let is_rollout =
+        deployment.plan().and_then(|plan| plan.settings.get(ROLLOUT)).is_some_and(|steps| !steps.is_empty());
+    while !fault::are_over() && (is_rollout || !follower.borrow_mut().aims.are_spent()) {
         sleep(PAUSE).await;
         shelves.tidy(&mut follower.borrow_mut().writers);
     }
-    if has_poison && !fault::are_over() {
-        sender::poison(&follower, &lesson.flows).await;
+    if let Some(second) = second {
+        second.leave().await;
     }
-    control::end_load();
-    settle(&follower, &mut shelves, &lesson.flows).await;
+    if deployment.flag(REFUSE_WRITES) && !fault::are_over() && flows.iter().any(|flow| flow.has_remote_effect)
+    {
+        upsets::refuse_writes(&shelves.application, flows, stream(&deployment, "refusal")).await;
+    }
+    if deployment.setting(POISON) != "false" && !fault::are_over() {
+        sender::poison(follower, flows, stream(&deployment, "poison")).await;
+    }
+}
+
+/// Random numbers that differ from seed to seed, also if those share a boot.
+fn stream(deployment: &Deployment, name: &str) -> Stream {
+    Stream::named(deployment.plan().map_or(0, sim::plan::Plan::workload_seed), &format!("flows/{name}"))
 }
 
 /// Watches the system until two looks show the same flows, or a fault begins.
@@ -209,14 +287,14 @@ impl Follower {
             self.doors.retain(|known| (known.node, known.port) != (door.node, door.port));
             self.doors.push(door.clone());
         }
-        self.writers.hear(&self.deployment, &heard);
+        self.writers.hear(&self.trail, &heard);
         self.trail.hear(&heard);
         let facts = self.trail.take_facts();
         match &mut self.backlog {
             Some(backlog) => backlog.push(heard),
             None => {
                 facts.into_iter().for_each(|fact| self.tell(fact));
-                self.aims.hear(&self.deployment, &heard);
+                self.aims.hear(self.trail.role(heard.client), &heard);
             }
         }
     }
@@ -228,7 +306,6 @@ impl Follower {
         self.trail = Trail::new(&self.deployment, ids.collect());
         self.backlog.take().into_iter().flatten().for_each(|heard| self.trail.hear(&heard));
         self.trail.take_facts().into_iter().for_each(|fact| self.tell(fact));
-        self.aims = Aims::new(&self.deployment, &lesson.flows);
     }
 
     fn tell(&mut self, fact: Fact) {

@@ -21,13 +21,23 @@ use clients::query::{self, Language};
 use futures_util::future::LocalBoxFuture;
 use invariants::outcomes::Fields;
 use sim::stack::Deployment;
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
 /// The setting with the stores that experiments restore, and don't judge.
 pub(crate) const CACHE_URLS: &str = "workload.cache-urls";
+
+thread_local! {
+    /// Each world has its own thread.
+    static READS_EVERYTHING: Cell<bool> = const { Cell::new(false) };
+}
+
+/// In this world, nothing is restored. So large tables of SQL, and files that are long or open, are read too.
+pub(crate) fn read_everything() {
+    READS_EVERYTHING.set(true);
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Row {

@@ -40,6 +40,11 @@ impl Context {
         Decoder { out: Output { context: self.clone(), ..Output::default() }, ..Decoder::default() }
     }
 
+    /// Whether a client has declared a queue of AMQP with a dead-letter exchange.
+    pub fn has_dead_letter_exchange(&self) -> bool {
+        !self.shared().dead_lettering.is_empty()
+    }
+
     pub(crate) fn shared(&self) -> MutexGuard<'_, Shared> {
         self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }

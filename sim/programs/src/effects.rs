@@ -69,12 +69,27 @@ pub const SETTINGS: &[Setting] = &[
         "workload.sample-to",
         "for `messages`: where the sample goes: `topic NAME`, `subject NAME`, `queue NAME`, `exchange NAME KEY`, `stream NAME FIELD`, `list NAME` or `channel NAME`",
     ),
+    Setting::choice(
+        "workload.poison-messages",
+        "for `messages`: whether damaged copies of a real message follow the faults; `auto`: they do, and a consumer that ends at one only warns if it has no place to set that aside",
+        &["false", "true", "auto"],
+    ),
     Setting {
-        name: "workload.poison-messages",
-        why: "for `messages`: whether damaged copies of a real message follow the faults",
+        name: "workload.refuse-writes",
+        why: "for `messages`: whether stores and services refuse the writes of consumers for a while, after the faults",
         default: "false",
         kind: SettingKind::Flag,
     },
+    Setting {
+        name: "workload.second-consumer",
+        why: "for `messages`: whether a second copy of a consumer in `scalable` joins before the faults, and leaves after them",
+        default: "false",
+        kind: SettingKind::Flag,
+    },
+    text(
+        "workload.scalable",
+        "for `messages`: the roles of which a second copy may run, separated by commas",
+    ),
     text(
         "workload.accept-messages",
         "for `messages`: what is no failure, such as `doubled orders, broker-loss clicks`; the words are `doubled`, `lost`, `unconfirmed`, `broker-loss` and `unjudged`",

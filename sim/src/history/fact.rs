@@ -7,7 +7,7 @@ mod define;
 
 use super::effects::{Limit, Manner};
 use super::fields::{Down, Show, Stage};
-use super::flows::{Channel, Hop};
+use super::flows::{Channel, Hop, Upset};
 use super::logs::{Ground, Lag};
 use super::replicas::{Entry, Risk, Version};
 use super::revisions::{Condition, Refusal};
@@ -1076,6 +1076,29 @@ facts! {
     Tallied = 167 "tallied" {
         /// Whether missing effects had all of `workload.effects-within` to appear.
         is_final: bool
+    }
+    /// A topic is no flow, so that its messages owe nothing.
+    NoFlow = 168 "no-flow" {
+        /// The topic.
+        topic: String,
+        /// Why, such as that no program consumes it.
+        reason: String
+    }
+    /// The consumers of a flow have a place in which they could set a message aside.
+    SparePlace = 169 "spare-place" {
+        /// The flow's topic.
+        topic: String,
+        /// A table that no healthy message reaches, or a dead-letter exchange.
+        place: String
+    }
+    /// hogwash begins or ends a trouble that it aims at the consumers of a flow.
+    Upset = 159 "upset" {
+        /// The trouble.
+        trouble: Upset,
+        /// The name of the second consumer's node, or the roles whose writes are refused.
+        party: String,
+        /// Whether it ends.
+        is_over: bool
     }
 
     /// Something failed that a retry or another node makes up for, so that users may never notice.

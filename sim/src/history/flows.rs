@@ -56,3 +56,14 @@ words! {
         SetAside = 12 "set-aside",
     }
 }
+
+words! {
+    /// A trouble that needs the flows to be known, and so is no fault of the plan.
+    #[non_exhaustive]
+    Upset {
+        /// A second copy of a consumer runs.
+        SecondConsumer = 0 "second-consumer",
+        /// Stores and services refuse the writes of consumers.
+        Refusal = 1 "refusal",
+    }
+}

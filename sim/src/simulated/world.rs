@@ -220,10 +220,11 @@ fn run_here(
 ) -> Outcome {
     panics::install();
     reached::begin();
-    memo::worlds::begin(plan.seed);
+    let seed = plan_of(&deployment).seed;
+    memo::worlds::begin(seed);
     pulse.begin();
-    let libc_answers = libc_calls::answer_from(Stream::named(plan.seed, "entropy").next_u64());
-    let run = || tokio_rng::seeded(plan.seed, || happen(plan, stack, deployment, recorder, limits, pulse));
+    let libc_answers = libc_calls::answer_from(Stream::named(seed, "entropy").next_u64());
+    let run = || tokio_rng::seeded(seed, || happen(plan, stack, deployment, recorder, limits, pulse));
     let (cut_off, messages, world) = std::panic::catch_unwind(std::panic::AssertUnwindSafe(run))
         .unwrap_or_else(|payload| {
             forked::end(Err(panics::message(payload.as_ref())));
@@ -277,6 +278,7 @@ fn happen(
             guest::admit(NodeIndex(index));
         }
     }
+    let mut rng = Stream::named(plan_of(&deployment).seed, "scheduler").untraced();
     let over = Arc::new(AtomicBool::new(false));
     task::spawn_on(WORLD, Origin::World("the world's life"), {
         let (over, life) = (over.clone(), live(plan.clone(), stack.clone(), deployment));
@@ -285,7 +287,6 @@ fn happen(
             over.store(true, Ordering::Relaxed);
         }
     });
-    let mut rng = Stream::named(plan.seed, "scheduler").untraced();
     let cut_off = executor::run(&mut rng, &mut Budget::new(limits), pulse, || over.load(Ordering::Relaxed));
     let messages = kernel::with(|kernel| kernel.net.messages());
     // Drop them while the kernel exists, which their destructors use. Tasks that these start end at once.

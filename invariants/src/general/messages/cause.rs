@@ -2,8 +2,9 @@
 
 use super::accept::Harm;
 use super::ledger::{Effect, Flow, Ledger, Message, Step};
+use super::settings::{SCALABLE, first_of};
 use crate::tolerances::{IN_FLIGHT_NS, SERVED_WITHIN_NS};
-use sim::history::{Channel, Down, Event, Fact, Hop, NodeIndex};
+use sim::history::{Channel, Down, Event, Fact, Hop, NodeIndex, Upset};
 use sim::plan::{CLIENT_ROLE, Plan};
 use sim::stack::listed_roles;
 use std::cell::OnceCell;
@@ -45,11 +46,20 @@ pub(super) enum Cause {
     Pending(String),
     /// The consumer has got it so often.
     Retried(String, usize),
-    /// The consumer gets no further. Poison with this name may be the reason.
-    Halted(Option<String>),
+    /// The consumer gets no further. Poison may be the reason.
+    Halted(Option<Poison>),
     /// It has gone to this place, and no fault explains that.
     SetAside(String),
     Doubled(Doubler),
+}
+
+/// Poison that a consumer has got, and never settled.
+pub(super) struct Poison {
+    pub(super) name: String,
+    /// Whether the consumer has got such poison more than once.
+    is_repeated: bool,
+    /// Whether the consumer has ended by itself since it last got any.
+    pub(super) ends_consumer: bool,
 }
 
 pub(super) enum Doubler {
@@ -90,8 +100,8 @@ impl Cause {
 }
 
 pub(super) struct Fault {
-    pub(super) kind: &'static str,
-    pub(super) nodes: Vec<String>,
+    /// Such as `crash of db-1`.
+    pub(super) what: String,
     pub(super) from_ns: u64,
     pub(super) to_ns: u64,
 }
@@ -110,14 +120,20 @@ pub(super) struct Troubles {
     /// The name and role of each node.
     nodes: Vec<(String, String)>,
     kinds: Vec<&'static str>,
-    pub(super) faults: BTreeMap<u32, Fault>,
+    /// By their index in the plan, or else by their kind.
+    pub(super) faults: BTreeMap<Result<u32, Upset>, Fault>,
     pub(super) exits: Vec<Exit>,
     progress: OnceCell<Progress>,
 }
 
 impl Troubles {
     pub(super) fn new(plan: &Plan) -> Self {
-        let nodes = plan.nodes.iter().map(|node| (node.name.clone(), node.role.clone())).collect();
+        let scalable = plan.settings.get(SCALABLE).map_or("", String::as_str);
+        let nodes = plan
+            .nodes
+            .iter()
+            .map(|node| (node.name.clone(), first_of(&node.role, scalable).to_owned()))
+            .collect();
         let kinds = plan.faults.iter().map(|fault| fault.inject.kind().word).collect();
         Self { nodes, kinds, faults: BTreeMap::new(), exits: Vec::new(), progress: OnceCell::new() }
     }
@@ -127,11 +143,21 @@ impl Troubles {
         match &event.fact {
             Fact::FaultStart { fault, nodes } => {
                 let kind = self.kinds.get(*fault as usize).copied().unwrap_or("fault");
-                let nodes = nodes.iter().filter_map(name).collect();
-                self.faults.insert(*fault, Fault { kind, nodes, from_ns: event.at_ns, to_ns: u64::MAX });
+                let what = format!("{kind} of {}", Vec::from_iter(nodes.iter().filter_map(name)).join(", "));
+                self.faults.insert(Ok(*fault), Fault { what, from_ns: event.at_ns, to_ns: u64::MAX });
             }
             Fact::FaultEnd { fault } => {
-                _ = self.faults.entry(*fault).and_modify(|fault| fault.to_ns = event.at_ns)
+                _ = self.faults.entry(Ok(*fault)).and_modify(|fault| fault.to_ns = event.at_ns)
+            }
+            Fact::Upset { trouble, party, is_over: false } => {
+                let what = match trouble {
+                    Upset::SecondConsumer => format!("{party} joins"),
+                    _ => format!("stores and services refuse the writes of {party}"),
+                };
+                self.faults.insert(Err(*trouble), Fault { what, from_ns: event.at_ns, to_ns: u64::MAX });
+            }
+            Fact::Upset { trouble, .. } => {
+                _ = self.faults.entry(Err(*trouble)).and_modify(|fault| fault.to_ns = event.at_ns)
             }
             Fact::Exit { cause } => {
                 let exit = name(&event.node).map(|node| Exit { node, cause: *cause, at_ns: event.at_ns });
@@ -265,18 +291,42 @@ impl Troubles {
         let broker = passed_ns.and_then(|passed_ns| self.exit(&flow.broker, kept_ns, passed_ns));
         // These keep what they have delivered until the consumer asks for it again.
         let waits_for_claim = matches!(flow.channel, Channel::Stream | Channel::List);
-        let poison = open_poison(ledger, &message.topic, rank);
+        let is_moving = progress_ns + SERVED_WITHIN_NS > now_ns;
+        let mut poison = self.open_poison(ledger, effect);
+        // Other partitions may go on, and so may a consumer between two deliveries of the poison.
+        if let Some(poison) = poison.take_if(|poison| poison.is_repeated || !is_moving) {
+            return Loss::Failure(Cause::Halted(Some(poison)));
+        }
         Loss::Failure(match (deliveries.last(), broker) {
-            _ if passed_ns.is_none() && progress_ns + SERVED_WITHIN_NS > now_ns => return Loss::Backlog,
-            _ if passed_ns.is_none() && poison.is_some() => Cause::Halted(poison),
+            _ if passed_ns.is_none() && is_moving => return Loss::Backlog,
             (Some(last), _) if deliveries.len() >= RETRIES_LEAST => {
                 Cause::Retried(last.party.clone(), deliveries.len())
             }
             _ if passed_ns.is_none() => Cause::Halted(None),
             (Some(last), broker) if broker.is_none() || waits_for_claim => Cause::Pending(last.party.clone()),
             (_, Some(exit)) => Cause::Broker(exit.node.clone()),
-            _ if poison.is_some() => Cause::Halted(poison),
+            _ if poison.is_some() && flow.channel == Channel::Topic => Cause::Halted(poison),
             _ => Cause::Skipped,
+        })
+    }
+
+    /// The last poison that the consumers of `effect` have got and never settled, from any topic.
+    fn open_poison(&self, ledger: &Ledger, effect: &Effect) -> Option<Poison> {
+        let all = ledger.poison.iter().filter_map(|number| ledger.messages.get(number));
+        let settles = [Hop::Acknowledged, Hop::Rejected, Hop::SetAside];
+        let open = all.filter(|one| self.at_consumer(one, effect, &settles).next().is_none());
+        let open = open.map(|one| (one, Vec::from_iter(self.at_consumer(one, effect, &[Hop::Delivered]))));
+        let open = Vec::from_iter(open.filter(|(_, deliveries)| !deliveries.is_empty()));
+        let ends = |step: &&Step| {
+            let mut exits = self.exits.iter().filter(|exit| exit.cause == Down::Returned);
+            exits.any(|exit| exit.node == step.party && exit.at_ns >= step.at_ns)
+        };
+        // The run may end just after the last delivery.
+        let latest = open.iter().flat_map(|(_, deliveries)| deliveries.iter().rev().take(2));
+        Some(Poison {
+            name: open.last()?.0.name.clone(),
+            is_repeated: open.iter().any(|(_, deliveries)| deliveries.len() > 1),
+            ends_consumer: latest.clone().any(ends),
         })
     }
 
@@ -325,15 +375,4 @@ impl Troubles {
             _ => Loss::NotOwed,
         })
     }
-}
-
-/// The name of the last poison of `topic` up to `rank` that is delivered and never settled.
-fn open_poison(ledger: &Ledger, topic: &str, rank: u64) -> Option<String> {
-    let is_open = |one: &&Message| {
-        one.topic == topic
-            && one.has(&[Hop::Delivered])
-            && !one.has(&[Hop::Acknowledged, Hop::Rejected, Hop::SetAside])
-    };
-    let earlier = ledger.poison.iter().filter(|number| **number <= rank);
-    earlier.filter_map(|number| ledger.messages.get(number)).rfind(is_open).map(|poison| poison.name.clone())
 }

@@ -9,7 +9,7 @@ pub(super) const DOUBLED_TOTAL: &str =
 pub(super) const LOST_TOTAL: &str = "acknowledge a message only after its work is committed, and give it an ID that the consumer \
     stores, so that hogwash can show where it is lost";
 
-pub(super) fn cure(Flow { channel, topic, .. }: &Flow, effect: &Effect, cause: &Cause) -> String {
+pub(super) fn cure(Flow { channel, topic, spare, .. }: &Flow, effect: &Effect, cause: &Cause) -> String {
     let accept = |word: &str| format!("; or accept it with `accept-messages = \"{word} {topic}\"`");
     match cause {
         Cause::Acknowledged(_) | Cause::Taken(_) => late_acknowledgement(*channel).to_owned(),
@@ -21,7 +21,10 @@ pub(super) fn cure(Flow { channel, topic, .. }: &Flow, effect: &Effect, cause: &
         Cause::Pending(_) => reclaim(*channel).to_owned(),
         Cause::Retried(..) => "open a new connection after an error, and set a message aside after a few attempts".to_owned(),
         Cause::Halted(None) => "give each call a timeout, subscribe again after a lost connection, and restart a consumer that ends".to_owned(),
-        Cause::Halted(Some(_)) => "catch the errors that a message itself causes, put it into a dead-letter queue or table, and acknowledge it".to_owned(),
+        Cause::Halted(Some(_)) => {
+            let example = spare.as_ref().map(|place| format!(" ({place} is unused)")).unwrap_or_default();
+            format!("catch the errors that a message itself causes, put it into a dead-letter queue or table{example}, and acknowledge it")
+        }
         Cause::SetAside(_) => "after a fault, open a new connection before the next message, and set aside only the message that fails".to_owned(),
         Cause::Doubled(doubler) => {
             let key = match effect.name.starts_with("call") {

@@ -23,6 +23,8 @@ pub(super) struct Flow {
     pub(super) broker: String,
     id: String,
     effects: Vec<Effect>,
+    /// Where its consumers could set a message aside.
+    pub(super) spare: Option<String>,
 }
 
 #[derive(Debug)]
@@ -66,7 +68,8 @@ impl Ledger {
         match fact {
             Fact::Flow { topic, channel, producer, broker, id } => {
                 let [topic, producer, broker, id] = [topic, producer, broker, id].map(String::clone);
-                let flow = Flow { topic, channel: *channel, producer, broker, id, effects: Vec::new() };
+                let (effects, spare) = Default::default();
+                let flow = Flow { topic, channel: *channel, producer, broker, id, effects, spare };
                 self.flows.insert(flow.topic.clone(), flow);
             }
             Fact::FlowEffect { topic, effect, consumer, limit, times } => {
@@ -75,6 +78,9 @@ impl Ledger {
                 if let Some(flow) = self.flows.get_mut(topic) {
                     flow.effects.push(effect);
                 }
+            }
+            Fact::SparePlace { topic, place } => {
+                self.flows.get_mut(topic).into_iter().for_each(|flow| flow.spare = Some(place.clone()));
             }
             Fact::Message { message, topic, name } => {
                 let (topic, name, (steps, tallies)) = (topic.clone(), name.clone(), Default::default());

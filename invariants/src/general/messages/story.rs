@@ -1,6 +1,6 @@
 //! Tells what has happened to one message.
 
-use super::cause::{Cause, Doubler, Exit, Fault, SENDS, Troubles};
+use super::cause::{Cause, Doubler, Exit, Fault, Poison, SENDS, Troubles};
 use super::cures::cure;
 use super::ledger::{Effect, Flow, Message, Step};
 use crate::tolerances::SERVED_WITHIN_NS;
@@ -47,7 +47,8 @@ pub(super) fn headline(
         }
         Cause::Halted(None) => format!("is stuck: {consumer} has got no further in {waited}"),
         Cause::Halted(Some(poison)) => format!(
-            "is stuck for {waited} behind a poison message ({poison}), which {consumer} never gets past"
+            "is stuck for {waited} behind a poison message ({}), which {consumer} never gets past",
+            poison.name
         ),
         Cause::SetAside(place) => {
             format!("is set aside as a {place}, although it is healthy and no fault explains that")
@@ -63,6 +64,15 @@ pub(super) fn headline(
         }
     };
     format!("message {} of {} {what}", message.name, flow.topic)
+}
+
+/// The warning about a consumer that ends at `poison`, and has no place for it.
+pub(super) fn halt(flow: &Flow, effect: &Effect, poison: &Poison) -> String {
+    format!(
+        "warning: {} ends at a poison message, and those of {} wait behind it ({}). It has no dead-letter table or queue, \
+         so it may stop on purpose; `poison-messages = true` makes that a failure",
+        effect.consumer, flow.topic, poison.name
+    )
 }
 
 /// Its flow, its hops and the troubles of that time on one time axis, and the cure.
@@ -111,8 +121,8 @@ pub(super) fn evidence(
     [vec![flow.line()], lines, vec![format!("cure: {}", cure(flow, effect, cause))]].concat()
 }
 
-fn of_fault(Fault { kind, nodes, from_ns, to_ns }: &Fault) -> String {
-    format!("fault: {kind} of {} for {}", nodes.join(", "), readable(to_ns - from_ns))
+fn of_fault(Fault { what, from_ns, to_ns }: &Fault) -> String {
+    format!("fault: {what} for {}", readable(to_ns - from_ns))
 }
 
 fn of_step(Flow { topic, broker, .. }: &Flow, Step { hop, party, place, .. }: &Step) -> String {

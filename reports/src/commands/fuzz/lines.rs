@@ -28,7 +28,7 @@ pub(super) struct Lines<'a> {
     broken: Mutex<Vec<(ThreadId, BTreeSet<String>)>>,
     /// The failures that sweeps have printed, by target and first violation.
     found: Mutex<BTreeSet<(String, String)>>,
-    /// What has been said about flows, without its numbers.
+    /// What has been said about flows, without its numbers and examples.
     flows: Mutex<BTreeSet<String>>,
 }
 
@@ -58,7 +58,8 @@ impl<'a> Lines<'a> {
     /// Prints what is new about the team's own messages.
     fn tell_flows(&self, run: &Run, summary: &RunSummary) {
         let mut told = self.flows.lock().unwrap_or_else(PoisonError::into_inner);
-        for line in summary.flows.iter().filter(|line| told.insert(line.replace(char::is_numeric, ""))) {
+        let gist = |line: &str| line.split(" (").next().unwrap_or(line).replace(char::is_numeric, "");
+        for line in summary.flows.iter().filter(|line| told.insert(gist(line))) {
             self.progress
                 .beside(|| println!("{}, seed {}: {}", batch::target(run), run.seed, harmless(line)));
         }

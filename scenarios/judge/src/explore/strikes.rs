@@ -33,7 +33,7 @@ const DECLINED: &[u8] =
     b"HTTP/1.1 422 Unprocessable Entity\r\ncontent-type: application/json\r\ncontent-length: 20\r\n\
     connection: close\r\n\r\n{\"error\":\"declined\"}";
 const POLL: Duration = Duration::from_millis(500);
-pub(super) const UNAVAILABLE: &[u8] =
+pub(crate) const UNAVAILABLE: &[u8] =
     b"HTTP/1.1 503 Service Unavailable\r\ncontent-length: 0\r\nconnection: close\r\n\r\n";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -361,7 +361,7 @@ pub(super) async fn start_again(node: NodeIndex) {
 }
 
 /// Answers in the name of the callee, which never gets the call.
-pub(super) fn refuse(stream: Stream, answer: &'static [u8]) {
+pub(crate) fn refuse(stream: Stream, answer: &'static [u8]) {
     tap::answer(stream, answer.into());
     control::after(POLL, move || tap::reset(stream));
 }

@@ -10,12 +10,14 @@ use sim::stack::Deployment;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// The time between the end of a fault and the next, in which programs restart.
+/// The time after a fault in which programs restart and catch up. Every other fault doesn't wait for it, and so meets a backlog.
 const CALM: Duration = Duration::from_secs(4);
 /// Each consumer of each flow is aimed at for this time, in turn.
 const TURN: Duration = Duration::from_secs(2);
 /// If no step has triggered a fault for so many rounds of turns, the remaining ones never begin.
 const ROUNDS_MAX: u32 = 8;
+/// Before these, a group may need this time to notice that a member is gone.
+const RECOVERY: Duration = Duration::from_secs(45);
 
 #[derive(Default)]
 pub(super) struct Aims {
@@ -30,51 +32,57 @@ pub(super) struct Aims {
     calm_from: Duration,
     /// The last time at which the plan starts a fault, or the wait for a trigger.
     last_start: Duration,
+    /// Messages flow until then, also without faults. A sweep counts its moments in such a run.
+    least_end: Duration,
     /// The number of faults that had ended at the last look.
     ended: u64,
 }
 
 impl Aims {
-    pub(super) fn new(deployment: &Deployment, flows: &[Flow]) -> Self {
+    pub(super) fn new(deployment: &Deployment, flows: &[Flow], mut rng: Stream) -> Self {
         let turns = flows
             .iter()
             .flat_map(|flow| flow.consumers.iter().map(|role| (flow.producers.clone(), role.clone())));
         let Some(plan) = deployment.plan() else { return Self::default() };
         Self {
             turns: turns.collect(),
-            first: sim::node::stream("aims").below(0..1 << 16),
-            rng: Some(sim::node::stream("steps")),
+            first: rng.below(0..1 << 16),
+            rng: Some(rng),
             faults: plan.faults.len() as u64,
             calm_from: now().max(Duration::from_nanos(plan.disk.warm_ns)),
             last_start: Duration::from_nanos(
                 plan.faults.iter().map(|fault| fault.start_ns).max().unwrap_or(0),
             ),
+            least_end: now() + CALM,
             ended: 0,
         }
     }
 
     /// Whether a step may trigger a fault now.
     fn is_calm(&mut self) -> bool {
-        if fault::are_active() || std::mem::replace(&mut self.ended, fault::ended()) != self.ended {
-            self.calm_from = now() + CALM;
+        if fault::are_active() {
+            return false;
+        } else if std::mem::replace(&mut self.ended, fault::ended()) != self.ended {
+            let waits = self.rng.as_mut().is_some_and(|rng| rng.chance(0.5));
+            self.calm_from = now() + if waits { CALM } else { Duration::ZERO };
         }
         now() >= self.calm_from && !fault::are_over()
     }
 
     /// Whether no further fault is to come.
     pub(super) fn are_spent(&mut self) -> bool {
-        let patience = TURN * ROUNDS_MAX * u32::try_from(self.turns.len()).unwrap_or(1);
+        let patience = RECOVERY + TURN * ROUNDS_MAX * u32::try_from(self.turns.len()).unwrap_or(1);
         let is_given_up = self.is_calm() && now() >= self.calm_from.max(self.last_start) + patience;
-        fault::ended() >= self.faults || is_given_up
+        fault::ended() >= self.faults && now() >= self.least_end || is_given_up
     }
 
-    pub(super) fn hear(&mut self, deployment: &Deployment, heard: &Heard) {
-        if self.turns.is_empty() || !self.is_calm() || deployment.nodes[heard.client.0 as usize].is_client() {
+    /// Takes a step of a program with this `role`.
+    pub(super) fn hear(&mut self, role: &str, heard: &Heard) {
+        if self.turns.is_empty() || !self.is_calm() || role == sim::plan::CLIENT_ROLE {
             return;
         }
         let turn = (self.first + now().as_secs() / TURN.as_secs()) % self.turns.len() as u64;
         let (producers, consumer) = &self.turns[usize::try_from(turn).unwrap_or(0)];
-        let role = &deployment.nodes[heard.client.0 as usize].role;
         let is_sender = producers.contains(role) || role == consumer;
         let mark = match &heard.what {
             What::Broker(Event::Sent(_), _) if is_sender => message::SENT,

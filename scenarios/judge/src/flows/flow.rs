@@ -16,6 +16,12 @@ pub(super) struct Flow {
     pub(super) naming: Naming,
     /// Earlier messages were sent before all its consumers listened, and aren't owed.
     pub(super) from_ns: u64,
+    /// Whether two consumers can share its messages and its effects.
+    pub(super) is_shareable: bool,
+    /// Whether a store or service other than its broker has one of its effects.
+    pub(super) has_remote_effect: bool,
+    /// Where its consumers could set a message aside.
+    pub(super) spare: Option<String>,
     pub(super) effects: Vec<Effect>,
     pub(super) totals: Vec<Total>,
     /// The places that had anything then, each with whether that included its IDs.
@@ -43,6 +49,7 @@ pub(super) struct Effect {
 /// An effect that carries no value of its message.
 pub(super) struct Total {
     pub(super) name: String,
+    pub(super) shelf: String,
     /// The path of the amount by which each message moves it; without one, that is 1.
     pub(super) path: Option<String>,
     /// -1 if messages lower it.

@@ -8,7 +8,7 @@ use super::shelves::{Look, Shelf, Sort, occurrences};
 use super::totals::Reading;
 use super::trail::{Message, Naming, Topic, Trail};
 use invariants::outcomes::Fields;
-use sim::history::{Fact, Limit};
+use sim::history::{Channel, Fact, Limit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
@@ -19,14 +19,26 @@ const SAMPLE_ENOUGH: usize = 10;
 const SAMPLE_MOST: usize = 200;
 /// The shortest time that the effects of a sample have had.
 const LAG_LEAST_NS: u64 = 3_000_000_000;
+/// A topic that seems to be no flow has this time to get a consumer or an effect.
+const DOUBT_NS: u64 = 30_000_000_000;
 
 #[derive(Default)]
 pub(super) struct Lesson {
     pub(super) flows: Vec<Flow>,
     /// Topics, and why their messages can't be followed.
     pub(super) unfollowed: Vec<(String, String)>,
+    /// The topics that are no flows, and why.
+    others: Vec<(String, &'static str)>,
     /// Whether each flow had enough messages, and enough time.
     is_ripe: bool,
+}
+
+/// Why a topic has no flow.
+enum Gap {
+    /// No effect shows.
+    Traceless(String),
+    /// Only some messages have one.
+    Uneven(String),
 }
 
 /// What one topic is learned from.
@@ -48,32 +60,56 @@ impl Lesson {
 
     pub(super) fn of(follower: &Follower, look: &Look, readings: &[Reading]) -> Self {
         let (mut lesson, trail) = (Self { is_ripe: true, ..Self::default() }, &follower.trail);
-        for (name, topic) in trail.topics.iter().filter(|(_, topic)| !topic.consumers.is_empty()) {
+        let mut gaps = Vec::new();
+        for (name, topic) in &trail.topics {
             let evidence = Evidence::of(follower, look, name, topic);
-            let flow = evidence.flow(readings);
-            lesson.is_ripe &= flow.is_ok() && evidence.sample.len() >= SAMPLE_ENOUGH;
-            match flow {
-                Ok(flow) => lesson.flows.push(flow),
-                Err(why) => lesson.unfollowed.push((name.to_string(), why)),
+            match evidence.flow(readings) {
+                Ok(flow) => {
+                    lesson.is_ripe &= evidence.sample.len() >= SAMPLE_ENOUGH;
+                    lesson.flows.push(flow);
+                }
+                Err(gap) => gaps.push((name.to_string(), topic, gap)),
             }
         }
-        let counted = BTreeSet::from_iter(
-            lesson.flows.iter().flat_map(|flow| &flow.effects).map(|effect| effect.name.clone()),
-        );
-        for name in trail.topics.iter().filter(|(_, topic)| topic.consumers.is_empty()).map(|(name, _)| name)
-        {
-            if !counted.contains(&format!("message in {name}")) {
-                lesson.is_ripe = false;
-                lesson.unfollowed.push((
-                    name.to_string(),
-                    "no program consumes its messages: add its consumer".to_owned(),
-                ));
+        let is_early = trail.messages.first().is_some_and(|first| look.from_ns < first.sent_ns + DOUBT_NS);
+        for (name, topic, gap) in gaps {
+            let shelf = format!("message in {name}");
+            let is_effect =
+                lesson.flows.iter().flat_map(|flow| &flow.effects).any(|effect| effect.name == shelf);
+            match (gap, lesson.why_no_flow(topic)) {
+                // A consumer may still be starting.
+                _ if is_effect && topic.consumers.is_empty() => lesson.is_ripe &= !is_early,
+                (Gap::Traceless(_), Some(why)) => {
+                    lesson.is_ripe &= !is_early;
+                    lesson.others.push((name, why));
+                }
+                (Gap::Traceless(why) | Gap::Uneven(why), _) => {
+                    lesson.is_ripe = false;
+                    lesson.unfollowed.push((name, why));
+                }
             }
         }
         lesson.unfollowed.extend(
             trail.unreadable.iter().map(|why| (String::new(), format!("some messages can't be read: {why}"))),
         );
         lesson
+    }
+
+    /// Why `topic`, whose messages show no effect, only accompanies the flows: as heartbeats, results or a log of changes do.
+    fn why_no_flow(&self, topic: &Topic) -> Option<&'static str> {
+        let consumers = BTreeSet::from_iter(topic.consumers.keys().cloned());
+        let mut led_to =
+            self.flows.iter().filter(|flow| topic.producers.is_subset(&flow.consumers)).peekable();
+        led_to.peek()?;
+        match () {
+            () if consumers.is_empty() => Some("a consumer sends its messages, and no program reads them"),
+            () if consumers.is_subset(&topic.producers) => {
+                Some("only its senders read it, and they store nothing of it")
+            }
+            () => led_to
+                .any(|flow| consumers.is_subset(&flow.producers))
+                .then_some("it carries answers to a producer, which stores nothing of them"),
+        }
     }
 
     /// Whether it is complete, and the same as the `earlier` one.
@@ -84,7 +120,11 @@ impl Lesson {
     pub(super) fn facts(&self) -> Vec<Fact> {
         let unfollowed =
             self.unfollowed.iter().cloned().map(|(topic, reason)| Fact::Unfollowed { topic, reason });
-        self.flows.iter().flat_map(Flow::facts).chain(unfollowed).collect()
+        let others = self
+            .others
+            .iter()
+            .map(|(topic, why)| Fact::NoFlow { topic: topic.clone(), reason: (*why).to_owned() });
+        self.flows.iter().flat_map(Flow::facts).chain(others).chain(unfollowed).collect()
     }
 }
 
@@ -111,7 +151,8 @@ impl Flow {
             limit,
             times,
         };
-        [flow].into_iter().chain(effects.chain(totals).map(effect)).collect()
+        let spare = self.spare.clone().map(|place| Fact::SparePlace { topic: topic.clone(), place });
+        [flow].into_iter().chain(effects.chain(totals).map(effect)).chain(spare).collect()
     }
 }
 
@@ -174,12 +215,21 @@ impl<'a> Evidence<'a> {
         Self { follower, look, name, topic, sample, direct, downstream }
     }
 
-    fn flow(&self, readings: &[Reading]) -> Result<Flow, String> {
-        if self.sample.len() < SAMPLE_LEAST {
-            return Err(format!(
+    fn flow(&self, readings: &[Reading]) -> Result<Flow, Gap> {
+        if self.topic.consumers.is_empty() {
+            return Err(Gap::Traceless("no program consumes its messages: add its consumer".to_owned()));
+        } else if self.sample.len() < SAMPLE_LEAST {
+            return Err(Gap::Traceless(format!(
                 "fewer than {SAMPLE_LEAST} of its messages passed before the faults: let its producer send more often"
-            ));
+            )));
         }
+        let paths = self.distinct_paths();
+        let (effects, usual) = self.effects(&paths).map_err(Gap::Uneven)?;
+        self.complete(effects, usual, &paths, readings).map_err(Gap::Traceless)
+    }
+
+    /// Where the values at `paths` turn up, and the [usual](Flow::usual) places.
+    fn effects(&self, paths: &[String]) -> Result<(Vec<Effect>, BTreeMap<String, bool>), String> {
         let (mut effects, mut usual, mut uneven) =
             (BTreeMap::<&String, (_, Effect)>::new(), BTreeMap::new(), None);
         usual.extend(
@@ -189,7 +239,6 @@ impl<'a> Evidence<'a> {
                 .filter(|(_, shelf)| !shelf.rows.is_empty())
                 .map(|(name, _)| (name.clone(), false)),
         );
-        let paths = self.distinct_paths();
         for (order, path) in paths.iter().enumerate() {
             let mut names = Names::default();
             (0..)
@@ -238,7 +287,17 @@ impl<'a> Evidence<'a> {
         {
             return Err(why);
         }
-        self.complete(effects, usual, &paths, readings)
+        Ok((effects, usual))
+    }
+
+    /// A table of its consumers that stays empty, or their dead-letter exchange.
+    fn spare(&self) -> Option<String> {
+        let is_spare = |shelf: &Shelf| {
+            shelf.sort == Sort::Table && shelf.rows.is_empty() && !shelf.writers.is_disjoint(&self.direct)
+        };
+        let table = self.look.shelves.iter().find(|(_, shelf)| is_spare(shelf));
+        let has_exchange = self.topic.channel == Channel::Queue && self.look.has_dead_letter_exchange;
+        has_exchange.then(|| "the dead-letter exchange".to_owned()).or_else(|| Some(table?.1.name.clone()))
     }
 
     fn complete(
@@ -267,11 +326,26 @@ impl<'a> Evidence<'a> {
             direct: self.direct.clone(),
             naming: Naming { path, is_derived },
             from_ns: consumers.values().copied().max().unwrap_or(0),
+            is_shareable: false,
+            has_remote_effect: false,
+            spare: self.spare(),
             effects,
             totals: Vec::new(),
             usual,
         };
         flow.totals = Total::learn(trail, &flow, self.look, readings);
+        let names = flow
+            .effects
+            .iter()
+            .map(|effect| &effect.name)
+            .chain(flow.totals.iter().map(|total| &total.shelf));
+        let shelves = Vec::from_iter(names.map(|name| &self.look.shelves[name]));
+        let is_on_own_disk =
+            |shelf: &&Shelf| matches!(shelf.sort, Sort::Table | Sort::Log) && shelf.object.is_none();
+        flow.is_shareable =
+            (self.topic.is_acknowledged || *channel == Channel::List) && !shelves.iter().any(is_on_own_disk);
+        flow.has_remote_effect =
+            shelves.iter().any(|shelf| shelf.sort == Sort::Calls || shelf.object.is_some());
         if flow.effects.iter().any(|effect| effect.limit != Limit::AtMost) || !flow.totals.is_empty() {
             return Ok(flow);
         }

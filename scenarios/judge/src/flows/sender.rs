@@ -18,7 +18,6 @@ use std::time::Duration;
 
 pub(super) const SAMPLE: &str = "workload.sample";
 pub(super) const SAMPLE_TO: &str = "workload.sample-to";
-pub(super) const POISON: &str = "workload.poison-messages";
 
 const SAMPLE_PAUSE: Duration = Duration::from_millis(400);
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -151,12 +150,11 @@ fn renamed(content: &Content, id: &str, number: usize) -> Content {
 }
 
 /// Sends damaged copies of a real message of one of `flows`, one by one, until its consumer gets past one no more.
-pub(super) async fn poison(follower: &RefCell<Follower>, flows: &[Flow]) {
+pub(super) async fn poison(follower: &RefCell<Follower>, flows: &[Flow], mut rng: Stream) {
     // Poison may move a total by any amount.
     if flows.iter().any(|flow| flow.effects.is_empty()) {
         return;
     }
-    let mut rng = sim::node::stream("poison");
     let Some(flow) = rng.pick(flows) else { return };
     let real = follower.borrow().trail.real_message(&flow.topic);
     let Some((sent, server, partition)) = real else { return };

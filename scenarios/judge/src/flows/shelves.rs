@@ -3,19 +3,26 @@
 use super::Follower;
 use super::heard::{Heard, Values, What};
 use super::names::Names;
+use super::trail::Trail;
 use crate::clock::now_ns;
 use crate::fields;
 use crate::observe::Application;
 use crate::observe::step::Kind;
 use crate::stores::{self, Snapshot, Stores, Table, files};
 use invariants::outcomes::{FILES, STREAM};
-use sim::stack::Deployment;
+use sim::history::Channel;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
+use std::time::Duration;
+
+/// A key that lives this long outlasts each run.
+const LASTING: Duration = Duration::from_secs(15 * 60);
 
 /// One such place.
 pub(super) struct Shelf {
+    /// Such as `db.orders`.
+    pub(super) name: String,
     /// The roles that write there.
     pub(super) writers: BTreeSet<String>,
     /// Its name in calls, if programs write to it over the network.
@@ -45,6 +52,9 @@ pub(super) struct Look {
     pub(super) pairs: BTreeSet<(String, String)>,
     /// Why some stores or tables aren't among them.
     pub(super) unread: Vec<String>,
+    /// By the name of their shelves, why such tables aren't.
+    pub(super) left_out: BTreeMap<String, &'static str>,
+    pub(super) has_dead_letter_exchange: bool,
 }
 
 /// By store and table, the roles that write there.
@@ -52,9 +62,9 @@ pub(super) struct Look {
 pub(super) struct Writers(BTreeMap<String, BTreeMap<String, BTreeSet<String>>>);
 
 impl Writers {
-    pub(super) fn hear(&mut self, deployment: &Deployment, heard: &Heard) {
+    pub(super) fn hear(&mut self, trail: &Trail, heard: &Heard) {
         if let What::Write(write) = &heard.what {
-            let [from, to] = [heard.client, heard.server].map(|node| &deployment.nodes[node.0 as usize].role);
+            let [from, to] = [heard.client, heard.server].map(|node| trail.role(node));
             self.add(to, &write.object, from);
         }
     }
@@ -96,7 +106,7 @@ pub(super) fn occurrences<'a>(
 }
 
 pub(super) struct Shelves {
-    application: Application,
+    pub(super) application: Application,
     /// Set once all can be read.
     stores: Option<Stores>,
 }
@@ -138,14 +148,22 @@ impl Shelves {
         let store_roles = stores.roles();
         self.stores = unread.is_empty().then_some(stores);
         let (snapshot, follower) = (snapshot?, follower.borrow());
-        let mut shelves = self.tables(&follower, &snapshot, &mut unread);
+        let (mut left_out, in_doubt) = (BTreeMap::new(), follower.trail.in_doubt());
+        let mut shelves = self.tables(&follower, &snapshot, &mut left_out);
+        unread.extend(left_out.iter().map(|(name, why)| format!("no {name} is read, since {why}")));
         shelves.extend(self.calls(&store_roles));
         for (name, topic) in &follower.trail.topics {
-            let own = follower.trail.messages.iter().filter(|message| message.topic == *name);
+            // What nobody listens to is gone at once, and so is no effect.
+            let is_heard = topic.channel != Channel::Broadcast || !topic.consumers.is_empty();
+            let own =
+                follower.trail.messages.iter().enumerate().filter(|(_, one)| is_heard && one.topic == *name);
             let rows = own
-                .map(|message| (message.values.clone(), message.copies.max(message.is_kept().into())))
+                .map(|(index, one)| {
+                    (one.values.clone(), one.copies.max((one.is_kept() || in_doubt.contains(&index)).into()))
+                })
                 .collect();
             let shelf = Shelf {
+                name: name.to_string(),
                 writers: topic.producers.clone(),
                 object: None,
                 sort: Sort::Topic(name.clone()),
@@ -154,29 +172,25 @@ impl Shelves {
             shelves.insert(format!("message in {name}"), shelf);
         }
         unread.extend(self.unread_links().map(|links| format!("these connections can't be read: {links}")));
-        Ok(Look {
-            from_ns,
-            to_ns: now_ns(),
-            shelves,
-            pairs: self.application.wire.borrow().pairs.clone(),
-            unread,
-        })
+        let wire = self.application.wire.borrow();
+        let pairs = wire.pairs.iter().flat_map(|(from, to)| {
+            self.application.twins(from).into_iter().map(move |from| (from, to.clone()))
+        });
+        let (pairs, has_dead_letter_exchange) = (pairs.collect(), wire.context.has_dead_letter_exchange());
+        Ok(Look { from_ns, to_ns: now_ns(), shelves, pairs, unread, left_out, has_dead_letter_exchange })
     }
 
     fn tables(
         &self,
         follower: &Follower,
         snapshot: &Snapshot,
-        unread: &mut Vec<String>,
+        left_out: &mut BTreeMap<String, &'static str>,
     ) -> BTreeMap<String, Shelf> {
         let brokers = BTreeSet::from_iter(follower.trail.topics.values().flat_map(|topic| &topic.brokers));
         let (local, mut shelves) = (self.application.wire.borrow().local.clone(), BTreeMap::new());
         for (name, table) in snapshot.iter().filter(|(name, _)| !name.ends_with(STREAM)) {
             let writers = follower.writers.of(table, brokers.contains(&table.role));
             if writers.is_empty() {
-                continue;
-            } else if let Some(caveat) = table.caveat {
-                unread.push(format!("{name} isn't read, since {caveat}"));
                 continue;
             }
             let sort = if local.borrow().files.is_log(name) { Sort::Log } else { Sort::Table };
@@ -188,10 +202,22 @@ impl Shelves {
                 }
                 None => format!("row in {name}"),
             };
+            if let Some(caveat) = table.caveat.filter(|_| table.lifetime.is_none_or(|left| left < LASTING)) {
+                left_out.insert(noun, caveat);
+                continue;
+            }
             let is_remote = follower.deployment.of_role(&table.role).next().is_some();
             let rows = table.rows.values().map(|row| (Rc::new(values_of(&row.fields)), 1)).collect();
-            shelves
-                .insert(noun, Shelf { writers, object: is_remote.then(|| table.object.clone()), sort, rows });
+            shelves.insert(
+                noun,
+                Shelf {
+                    name: name.clone(),
+                    writers,
+                    object: is_remote.then(|| table.object.clone()),
+                    sort,
+                    rows,
+                },
+            );
         }
         shelves
     }
@@ -205,13 +231,12 @@ impl Shelves {
         for entry in self.application.calls(|to| !keeps(to)) {
             let name = entry.part.name();
             let shelf = shelves.entry(format!("call of {name}")).or_insert_with(|| {
-                let writers = wire
-                    .outgoing
-                    .iter()
-                    .filter(|call| call.name == name)
-                    .map(|call| call.from.clone())
+                let writers = wire.outgoing.iter().filter(|call| call.name == name).map(|call| &call.from);
+                let writers = BTreeSet::from_iter(writers)
+                    .into_iter()
+                    .flat_map(|role| self.application.twins(role))
                     .collect();
-                Shelf { writers, object: None, sort: Sort::Calls, rows: Vec::new() }
+                Shelf { name: name.to_owned(), writers, object: None, sort: Sort::Calls, rows: Vec::new() }
             });
             shelf.rows.push((Rc::new(entry.fields), 1));
         }

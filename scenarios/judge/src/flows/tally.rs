@@ -20,6 +20,11 @@ pub(super) fn all(trail: &Trail, flows: &[Flow], look: &Look, owed_ns: u64) -> V
             Vec::from_iter(trail.messages.iter().enumerate().filter(|(_, one)| *one.topic == *flow.topic));
         let mut lacking = BTreeSet::new();
         for effect in &flow.effects {
+            if let Some(why) = look.left_out.get(&effect.name) {
+                let reason = format!("in the end, no {} can be read, since {why}", effect.name);
+                facts.push(Fact::Unfollowed { topic: flow.topic.clone(), reason });
+                continue;
+            }
             let found = counts(&own, effect, look);
             let is_owed = |one: &Message| {
                 (flow.from_ns..=owed_ns).contains(&one.sent_ns) && effect.is_due(one) && !one.is_poison

@@ -60,8 +60,12 @@ impl Total {
         );
         let mut others = trail.topics.iter().filter(|(name, _)| ***name != *flow.topic);
         // Its consumers' other messages may move the same totals.
-        let is_shared =
-            others.any(|(_, topic)| topic.consumers.keys().any(|role| flow.consumers.contains(role)));
+        let is_shared = others.any(|(_, topic)| {
+            topic
+                .consumers
+                .keys()
+                .any(|role| flow.consumers.contains(role) && !topic.producers.contains(role))
+        });
         let (Some(first), Some(last), false) = (own.first(), readings.last(), is_shared) else {
             return Vec::new();
         };
@@ -75,7 +79,13 @@ impl Total {
                 continue;
             }
             let candidates = paths.iter().flat_map(|path| {
-                [1, -1].map(|sign| Self { name: name.clone(), path: path.clone(), sign, base: 0 })
+                [1, -1].map(|sign| Self {
+                    name: name.clone(),
+                    shelf: shelf.clone(),
+                    path: path.clone(),
+                    sign,
+                    base: 0,
+                })
             });
             if let Some(total) = candidates.into_iter().find_map(|total| total.fitted(&own, readings)) {
                 totals.entry(shelf).or_insert(total);

@@ -3,6 +3,7 @@
 use super::heard::{Heard, Values, What, Write, is_secret, value};
 use super::names::Names;
 use decode::broker::{Content, Delivered, Destination, Event, Outcome, Place, Sent, Settled, Which};
+use invariants::messages::{SCALABLE, first_of};
 use sim::history::{Channel, Digest, Fact, Hop, NodeIndex};
 use sim::plan::NodePlan;
 use sim::stack::Deployment;
@@ -13,6 +14,7 @@ use std::rc::Rc;
 const LETTERS_MAX: usize = 80;
 /// From this length on, a part of a topic that has a digit is an ID.
 const ID_LETTERS_MIN: usize = 16;
+const UUID_LETTERS: usize = 36;
 
 /// How the messages of a flow are told apart.
 #[derive(Clone, Default)]
@@ -29,6 +31,8 @@ pub(super) struct Topic {
     pub(super) brokers: BTreeSet<String>,
     /// By role, when the first message that it got was sent.
     pub(super) consumers: BTreeMap<String, u64>,
+    /// Whether its broker waits for acknowledgements.
+    pub(super) is_acknowledged: bool,
     names: Names,
     /// Its first send, and the broker that got it.
     first: (Sent, NodeIndex),
@@ -54,7 +58,7 @@ pub(super) struct Message {
     pub(super) is_dead_letter: bool,
     /// Whether a consumer has written its ID.
     is_written: bool,
-    /// Whether it is poison, or may have been made from poison.
+    /// Whether it is poison, or may have been made from poison, or hogwash has disturbed it in another way.
     pub(super) is_poison: bool,
 }
 
@@ -95,11 +99,23 @@ pub(super) fn topic_of(destination: &Destination) -> String {
     let is_separator = |letter: char| ".:/".contains(letter);
     let general = |piece: &str| {
         let part = piece.trim_end_matches(is_separator);
+        if let Some(start) =
+            part.len().checked_sub(UUID_LETTERS).filter(|start| is_uuid(&part.as_bytes()[*start..]))
+        {
+            return format!("{}*{}", &part[..start], &piece[part.len()..]);
+        }
         let digits = part.bytes().filter(u8::is_ascii_digit).count();
         let is_id = digits > 0 && (digits == part.len() || part.len() >= ID_LETTERS_MIN && digits > 3);
         if is_id { format!("*{}", &piece[part.len()..]) } else { piece.to_owned() }
     };
     destination.to_string().split_inclusive(is_separator).map(general).collect()
+}
+
+fn is_uuid(bytes: &[u8]) -> bool {
+    let fits = |(at, byte): (usize, &u8)| {
+        if [8, 13, 18, 23].contains(&at) { *byte == b'-' } else { byte.is_ascii_hexdigit() }
+    };
+    bytes.iter().enumerate().all(fits)
 }
 
 /// A broker may add headers, so they count only if there is nothing else.
@@ -124,7 +140,12 @@ impl Trail {
     pub(super) fn new(deployment: &Deployment, flows: BTreeMap<String, Naming>) -> Self {
         let (topics, messages, unreadable, sends, deliveries, unsettled, transactions, latest, facts) =
             Default::default();
-        let (nodes, poison, is_poisoned) = (deployment.nodes.clone(), BTreeMap::new(), false);
+        let as_first = |node: &NodePlan| NodePlan {
+            role: first_of(&node.role, deployment.setting(SCALABLE)).to_owned(),
+            ..node.clone()
+        };
+        let (nodes, poison, is_poisoned) =
+            (deployment.nodes.iter().map(as_first).collect(), BTreeMap::new(), false);
         Self {
             nodes,
             flows,
@@ -170,6 +191,11 @@ impl Trail {
             one.topic == own.topic && (own.places.is_empty() || partition(one) == partition(own))
         });
         own.is_finished || later.any(|one| one.is_finished || one.is_written)
+    }
+
+    /// The messages of transactions whose end nobody has been told, and which may be committed.
+    pub(super) fn in_doubt(&self) -> BTreeSet<usize> {
+        self.transactions.values().flat_map(|open| &open.confirmed).map(|(index, _)| *index).collect()
     }
 
     pub(super) fn hear(&mut self, heard: &Heard) {
@@ -224,10 +250,14 @@ impl Trail {
         // Its confirmation may have been lost, or its producer killed before it took note of that.
         let has_moved_on =
             earlier.sender == (heard.client, heard.process) && self.latest.get(&heard.client) != Some(&index);
+        // A consumer puts it back, with a count of its attempts.
+        let is_retry = earlier.receivers.iter().any(|node| self.role(*node) == self.role(heard.client));
         let is_repeat = match naming.filter(|naming| naming.path.is_some()) {
             _ if earlier.copies == 0 => true,
             Some(naming) => {
-                naming.is_derived || earlier.digest == digest && !(has_moved_on && earlier.is_calm())
+                naming.is_derived
+                    || is_retry
+                    || earlier.digest == digest && !(has_moved_on && earlier.is_calm())
             }
             None => false,
         };
@@ -345,6 +375,7 @@ impl Trail {
         }
         if let Some(topic) = self.topics.get_mut(&message.topic) {
             topic.consumers.entry(role.clone()).or_insert(message.sent_ns);
+            topic.is_acknowledged |= delivered.needs_acknowledgement;
         }
         if delivered.needs_acknowledgement {
             self.deliveries.insert(delivered.number, index);
@@ -429,8 +460,8 @@ impl Topic {
             Destination::List(_) => Channel::List,
             Destination::Subject(_) | Destination::Channel(_) => Channel::Broadcast,
         };
-        let (producers, brokers, consumers, names) = Default::default();
-        Self { channel, producers, brokers, consumers, names, first: (sent.clone(), broker) }
+        let (producers, brokers, consumers, is_acknowledged, names) = Default::default();
+        Self { channel, producers, brokers, consumers, is_acknowledged, names, first: (sent.clone(), broker) }
     }
 }
 
@@ -443,6 +474,7 @@ mod tests {
         let topic = |name: &str| topic_of(&Destination::Subject(name.to_owned()));
         assert_eq!(topic("orders.17.paid"), "orders.*.paid");
         assert_eq!(topic("user:0b9f6c1e-54a7-4c1d-8f3e-2a7d9c4b6e10"), "user:*");
+        assert_eq!(topic("result-0b9f6c1e-54a7-4c1d-8f3e-2a7d9c4b6e10"), "result-*");
         assert_eq!(topic("order-confirmations-v2"), "order-confirmations-v2");
     }
 }

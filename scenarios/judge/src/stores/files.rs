@@ -1,6 +1,6 @@
 //! The files that programs write on their own disks. Those of one folder are a table.
 
-use super::{Row, Saved, Snapshot, Table};
+use super::{READS_EVERYTHING, Row, Saved, Snapshot, Table};
 use invariants::outcomes::FILES;
 use linux::files::{self, Action, Entry};
 use sim::control;
@@ -80,7 +80,8 @@ pub(crate) struct Files {
 
 /// A file's row, which is the same for an object in a bucket.
 pub(super) fn row(name: &str, content: &[u8]) -> Row {
-    let text = std::str::from_utf8(content).ok().filter(|text| text.len() <= TEXT_MAX);
+    let text =
+        std::str::from_utf8(content).ok().filter(|text| text.len() <= TEXT_MAX || READS_EVERYTHING.get());
     let digest = || format!("{} bytes, {}", content.len(), &Digest::of(content).to_string()[..12]);
     let fields = [("content", text.map_or_else(digest, str::to_owned)), ("name", name.to_owned())];
     Row { raw: String::new(), fields: fields.map(|(column, value)| (column.to_owned(), Some(value))).into() }
@@ -344,7 +345,7 @@ impl Files {
         self.has_begun = true;
         let mut all = std::mem::take(&mut self.all);
         for File { node, path, table, is_appended, .. } in
-            all.values().filter(|file| self.learned.is_none() && !file.is_left)
+            all.values().filter(|file| self.learned.is_none() && !file.is_left && !READS_EVERYTHING.get())
         {
             // An empty one is only a lock.
             let is_open =

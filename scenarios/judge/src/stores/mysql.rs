@@ -1,6 +1,6 @@
 //! MySQL and MariaDB. A row's raw form has each value in hexadecimal, since neither can make one text of a row.
 
-use super::sql::{Column, Database, Dialect, ROWS_MAX, Source, Versions};
+use super::sql::{Column, Database, Dialect, ROWS_MAX, Source, Versions, rows_max};
 use super::{Row, Store, json};
 use clients::query;
 use std::collections::{BTreeMap, BTreeSet};
@@ -101,7 +101,7 @@ impl Dialect for Mysql {
              from (select {} r from {} limit {}) x)",
             raw(source),
             source.sql,
-            ROWS_MAX + 1
+            rows_max() + 1
         )
     }
 

@@ -1,6 +1,6 @@
 //! PostgreSQL. A row's raw form is its text as a record, which the server reads back exactly, whatever its types.
 
-use super::sql::{Database, Dialect, ROWS_MAX, Source, Versions};
+use super::sql::{Database, Dialect, ROWS_MAX, Source, Versions, rows_max};
 use super::{Row, Store, json};
 use clients::query;
 
@@ -75,7 +75,7 @@ impl Dialect for Postgres {
     }
 
     fn checksum(Source { sql, .. }: &Source) -> String {
-        let most = ROWS_MAX + 1;
+        let most = rows_max() + 1;
         format!(
             "(select to_json(count(*) || ':' || coalesce(sum(hashtextextended(row(x.*)::text, 0)), 0)) \
              from (select * from {sql} limit {most}) x)"

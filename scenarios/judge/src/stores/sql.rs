@@ -10,12 +10,19 @@ use std::rc::{Rc, Weak};
 
 /// The most rows of a table that are read.
 pub(super) const ROWS_MAX: usize = 50_000;
+/// The same if [everything](super::read_everything) is read.
+const ALL_ROWS_MAX: usize = 1_000_000;
 pub(super) const TOO_LARGE: &str = "it has over 50 000 rows";
 const NO_KEY: &str = "it has over 50 000 rows, and no primary key";
 const NO_TRIGGER: &str = "it has over 50 000 rows, and the login may not add a trigger to it";
 pub(super) const TOO_BUSY: &str = "over 50 000 of its rows change";
 /// A table up to this size is written anew, so that queries without an order find its rows as before.
 const REWRITTEN_MAX: usize = 200;
+
+/// The most rows of a table that are read in this world.
+pub(super) fn rows_max() -> usize {
+    if super::READS_EVERYTHING.get() { ALL_ROWS_MAX } else { ROWS_MAX }
+}
 
 /// A table of the catalogue.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
@@ -260,7 +267,7 @@ impl<D: Dialect> Database<D> {
             let key = (self.name(source), checksum);
             match self.known.get(&key).and_then(Weak::upgrade) {
                 Some(table) => drop(snapshot.insert(key.0, table)),
-                None if count == 0 || count > ROWS_MAX => {
+                None if count == 0 || count > rows_max() => {
                     let caveat = (count > 0).then_some(TOO_LARGE);
                     let table = Rc::new(Table { caveat, ..self.table(source, Vec::new()) });
                     // Most tables of a test are empty, and snapshots needn't compare a table that they share.

@@ -1,6 +1,6 @@
 //! SQLite. It has no server to ask, so its files are read, and written back under the running programs.
 
-use super::sql::{ROWS_MAX, TOO_BUSY, TOO_LARGE, keyed};
+use super::sql::{ROWS_MAX, TOO_BUSY, TOO_LARGE, keyed, rows_max};
 use super::{NewIds, Saved, Snapshot, Table};
 use decode::sqlite::{Image, Schema, Values, log_of_first_page};
 use linux::files;
@@ -136,8 +136,8 @@ impl Database {
         let pages = Vec::from_iter(layout.pages());
         let mut table = match () {
             () if schema.is_shadow => self.left_out(&schema, SHADOW),
-            () if layout.rows > ROWS_MAX => self.large(image, &schema)?,
-            () => self.with_rows(&schema, image.rows(&schema, ROWS_MAX)?.all),
+            () if layout.rows > rows_max() => self.large(image, &schema)?,
+            () => self.with_rows(&schema, image.rows(&schema, rows_max())?.all),
         };
         if table.caveat.is_some() {
             let digests =

@@ -33,6 +33,10 @@ pub(crate) fn follow(_: Client, _: Task) -> Task {
     unreachable!("`check` refuses to follow messages")
 }
 
+pub(crate) fn learn_flows(_: Arc<Deployment>, _: Task) -> Task {
+    unreachable!("`check` refuses to follow messages")
+}
+
 pub(crate) fn learning(_: &Plan) -> Option<Plan> {
     None
 }

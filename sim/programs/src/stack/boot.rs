@@ -1,7 +1,8 @@
 //! The [boot](sim::boot) of programs, and what waits for its end.
 
 use super::life;
-use sim::stack::{Deployment, Process, Setting, SettingKind};
+use sim::description::Work;
+use sim::stack::{Deployment, Process, Setting, SettingKind, Task};
 use sim::task::{JoinSet, spawn};
 use sim::{boot, time};
 use std::sync::Arc;
@@ -25,6 +26,12 @@ pub(super) const SETTINGS: &[Setting] = &[
         kind: SettingKind::Duration,
     },
     Setting {
+        name: boot::SHARED_SEED,
+        why: "set by hogwash, so that the seeds of a pipeline share a boot: the seed of all but the faults and the workload",
+        default: "0",
+        kind: SettingKind::Number { least: 0, most: u32::MAX as u64 },
+    },
+    Setting {
         name: boot::LATE,
         why: "set by hogwash: the settings and roles that wait for the end of `boot`",
         default: "",
@@ -32,11 +39,16 @@ pub(super) const SETTINGS: &[Setting] = &[
     },
 ];
 
-/// Waits until all programs are ready or the time of the boot is up. Runs branch from there.
+/// Waits until all programs are ready and the flows of a pipeline are learned, or the time of the boot is up. Runs branch from there.
 pub(super) async fn finish(deployment: Arc<Deployment>) {
     let limit = deployment.duration(boot::BOOT);
     // It goes on after the limit, since only the first who waits for a program records that this is ready.
-    let _ = time::timeout(limit, spawn(async move { life::all_ready(&deployment).await })).await;
+    let awaited = deployment.clone();
+    let mut ready: Task = Box::pin(async move { life::all_ready(&awaited).await });
+    if deployment.workload().work == Work::Flows {
+        ready = crate::judging::learn_flows(deployment, ready);
+    }
+    let _ = time::timeout(limit, spawn(ready)).await;
     linux::branch::point().await;
 }
 

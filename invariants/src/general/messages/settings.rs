@@ -1,0 +1,22 @@
+//! The settings that choose the troubles of a pipeline, beside the faults of its plan.
+
+/// Whether poison follows the faults: `false`, `true` or [`AUTO`].
+pub const POISON: &str = "workload.poison-messages";
+/// Poison follows although nobody has asked for it. So a consumer may end at it, if it has no place to set it aside.
+pub(super) const AUTO: &str = "auto";
+/// Whether stores and services refuse writes for a while.
+pub const REFUSE_WRITES: &str = "workload.refuse-writes";
+/// Whether a second consumer joins.
+pub const SECOND_CONSUMER: &str = "workload.second-consumer";
+/// The roles that have a [second copy](second_of).
+pub const SCALABLE: &str = "workload.scalable";
+
+/// The role of the second copy of `role`.
+pub fn second_of(role: &str) -> String {
+    format!("second-{role}")
+}
+
+/// `role`, or the one of the `scalable` roles that it is a copy of.
+pub fn first_of<'a>(role: &'a str, scalable: &'a str) -> &'a str {
+    sim::stack::listed_roles(scalable).find(|first| second_of(first) == role).unwrap_or(role)
+}

@@ -1,0 +1,62 @@
+//! Completes the plan of a pipeline: its second consumers, and the [boot](sim::boot) that its seeds share.
+
+use invariants::messages::{POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, second_of};
+use sim::boot::{BOOT, LATE, SEED, SHARED_SEED};
+use sim::description::{Work, Workload};
+use sim::fault::{Cause, Fault, Trigger, message};
+use sim::plan::{NodePlan, Plan};
+use sim::stack::listed_roles;
+
+/// This many neighbouring seeds have the same boot.
+const SEEDS_PER_BOOT: u64 = 1024;
+
+pub(super) fn complete(plan: &mut Plan) {
+    if Workload::of(&plan.settings).work != Work::Flows {
+        return;
+    }
+    let scalable = plan.settings.get(SCALABLE).cloned().unwrap_or_default();
+    listed_roles(&scalable).for_each(|role| add_second(plan, role));
+    // The run would wait for a fault that follows one which this seed doesn't have.
+    let names = Vec::from_iter(plan.faults.iter().map(|fault| fault.name.clone()));
+    plan.faults.retain(|fault| match trigger(fault) {
+        Some(Cause::FaultStart(first) | Cause::FaultEnd(first)) => {
+            names.iter().any(|name| name.starts_with(&first))
+        }
+        _ => true,
+    });
+    if plan.faults.iter().all(waits_for_flows) {
+        let settings = [
+            (BOOT, sim::duration_text::format(plan.duration_ns)),
+            (LATE, [POISON, REFUSE_WRITES, SECOND_CONSUMER, SEED].join(" ")),
+            (SHARED_SEED, (plan.seed / SEEDS_PER_BOOT % (1 << 32)).to_string()),
+        ];
+        for (name, value) in settings {
+            plan.settings.entry(name.to_owned()).or_insert(value);
+        }
+    }
+}
+
+/// Adds a copy of `role` that no name leads to. It stays down until the workload starts it.
+fn add_second(plan: &mut Plan, role: &str) {
+    let Some(last) = plan.nodes.iter().rposition(|node| node.role == role) else { return };
+    let second = second_of(role);
+    let keys = plan.settings.iter().filter_map(|(name, value)| {
+        let key = name.strip_prefix(role)?.strip_prefix('.')?;
+        (!["aliases", "hostname"].contains(&key)).then(|| (format!("{second}.{key}"), value.clone()))
+    });
+    plan.settings.extend(Vec::from_iter(keys));
+    let node = NodePlan { name: format!("{second}-1"), role: second, ..plan.nodes[last].clone() };
+    plan.nodes.insert(last + 1, node);
+}
+
+/// Whether `fault` can't begin before the flows are learned, unless another does.
+fn waits_for_flows(fault: &Fault) -> bool {
+    match trigger(fault) {
+        Some(Cause::Mark(mark)) => message::is_step(&mark),
+        cause => matches!(cause, Some(Cause::FaultStart(_) | Cause::FaultEnd(_))),
+    }
+}
+
+fn trigger(fault: &Fault) -> Option<Cause> {
+    Some(Trigger::from(&fault.after.as_ref()?.event).event)
+}
