@@ -31,6 +31,7 @@ pub(crate) mod software;
 pub(crate) mod stalls;
 pub(crate) mod system;
 pub(crate) mod troubles;
+pub(crate) mod twin;
 pub(crate) mod unmodelled;
 pub(crate) mod unsynced;
 pub(crate) mod witness;

@@ -5,7 +5,7 @@
 use crate::store::Broken;
 use invariants::outage::Outage;
 use sim::history::{Digest, Event, Fact, Id, Observer};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The time in which damage was done.
@@ -30,8 +30,10 @@ pub struct Timeline {
     published: BTreeMap<Id, u64>,
     open: BTreeMap<Id, (String, Operation)>,
     keys: BTreeMap<String, Key>,
-    /// By key and write, the time in which reads began to miss it.
-    misses: BTreeMap<(String, Id), [u64; 2]>,
+    /// By key and write, the time in which reads began to miss it, and when it was sent.
+    misses: BTreeMap<(String, Id), ([u64; 2], u64)>,
+    /// The writes that a replica holds in the end. If another lacks one, the reads that found it may all have asked the first.
+    held: BTreeSet<(String, Id)>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -90,6 +92,7 @@ impl Timeline {
             }
             Fact::Hold { key, values } => {
                 let Some(due) = self.keys.get(key).and_then(|state| state.last) else { return };
+                self.held.extend((due.value == values.first().copied()).then(|| (key.clone(), due.id)));
                 self.found(at_ns, key.clone(), due, values.first().copied());
             }
             _ => {}
@@ -113,7 +116,7 @@ impl Timeline {
             .get(&value)
             .is_none_or(|ended| ended.is_some_and(|end_ns| end_ns < due.sent_ns))
         {
-            self.misses.entry((key, due.id)).or_insert([due.seen_ns, at_ns]);
+            self.misses.entry((key, due.id)).or_insert(([due.seen_ns, at_ns], due.sent_ns));
         }
     }
 
@@ -125,7 +128,10 @@ impl Timeline {
             // Other misses may be those of a replica that is allowed to lag.
             let is_any_named = self.misses.keys().any(|(_, id)| broken.ids.contains(id));
             let named = self.misses.iter().filter(|((_, id), _)| !is_any_named || broken.ids.contains(id));
-            named.map(|(_, window)| *window).collect()
+            let window = |(write, ([seen_ns, missed_ns], sent_ns)): (_, &([u64; 2], u64))| {
+                [if self.held.contains(write) { *sent_ns } else { *seen_ns }, *missed_ns]
+            };
+            named.map(window).collect()
         } else if is_about_service(law) {
             // An outage that ended before the faults did is not why the system hasn't recovered.
             let is_past = |outage: &Outage| {

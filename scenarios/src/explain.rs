@@ -35,7 +35,7 @@ pub struct ExplainOptions {
     pub jobs: usize,
     /// Number of other random seeds tried per moment.
     pub branches: u64,
-    /// Number of evenly spaced moments tried first. Then the interval that decides is halved.
+    /// Number of evenly spaced moments tried first, or 0 for none. Then the interval that decides is halved.
     pub moments: u64,
     /// How often it is halved.
     pub halvings: u32,
@@ -365,7 +365,7 @@ impl Asker<'_> {
 
     fn no_return(&self, plan: &Plan, broken: &Broken) -> Option<NoReturn> {
         let end_ns = broken.at_ns.min(plan.duration_ns);
-        let count = self.options.moments.max(1);
+        let count = Some(self.options.moments).filter(|count| *count > 0)?;
         let mut tried = vec![self.moment(plan, 0)?];
         if tried[0].saved == 0 {
             // If no other draws from the start on save the run, none from later on do.

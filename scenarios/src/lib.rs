@@ -130,6 +130,8 @@ mod stratified;
 pub mod target;
 #[cfg(not(live))]
 pub mod trunk;
+#[cfg(not(live))]
+pub mod twin;
 pub mod usual;
 pub mod value;
 

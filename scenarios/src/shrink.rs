@@ -6,9 +6,13 @@
 //! A smaller plan must fail as the first one did, and must work without its faults and settings: a service without servers fails
 //! too, and explains nothing. It keeps what the reader must learn: the replicas that a shared cause hits together, all that describes
 //! a defect, and faults no harsher than they were.
+//!
+//! One bug of a store or a broker shows in several ways. So for programs, any violation of the same law about data will do, unless the
+//! user has asked for a fingerprint.
 
 mod control;
 mod early;
+mod ends;
 mod gates;
 mod pace;
 mod passes;
@@ -19,7 +23,7 @@ pub use pace::work;
 
 pub(crate) use control::Answers;
 pub(crate) use pace::Pace;
-pub(crate) use passes::one_target_each;
+pub(crate) use passes::{one_target_each, requests, with_duration, with_operations};
 pub(crate) use tester::{Answer, Outcome};
 
 use control::Control;
@@ -227,10 +231,11 @@ pub fn shrink(
     let tried = tried.before(broken.at_ns);
     let before = Size::of(aims::with(plan, &tried).as_ref().unwrap_or(plan));
     events(&Event::Begun { broken: &broken, size: before });
-    let answer = Answer::to(&broken, verdict);
+    let is_worded = options.fingerprint.as_ref() == Some(&broken.fingerprint);
+    let answer = Answer::to(&broken, verdict).in_any_shape(plan.is_programs() && !is_worded);
     let damage = dating.take().damage(&broken, first.outage);
     let (short, early_runs) = begin(plan, &starts, &broken, damage.as_ref(), &answer, stack, pace);
-    let (holds_without_faults, control, short) = controlled(plan, short, &broken, stack, pace, options.jobs);
+    let (holds_without_faults, control, short) = controlled(plan, short, &answer, stack, pace, options.jobs);
     if short != *plan {
         events(&Event::Smaller { what: "the run's end", size: Size::of(&short), runs: 1 + early_runs });
     }
@@ -269,7 +274,8 @@ pub fn shrink(
         let (store, observers) = (options.store.as_ref(), vec![Box::new(failed.clone()) as _]);
         trunks.run(&smallest, stack, Options { store, observers, ..Options::default() })?
     };
-    let found = report.broken().into_iter().find(|one| one.fingerprint == broken.fingerprint);
+    let of_law = report.broken().into_iter().filter(|one| one.invariant == broken.invariant);
+    let found = of_law.min_by_key(|one| (one.fingerprint != broken.fingerprint, !LOSSES.contains(&one.shape.as_str())));
     let after = Size::of(&smallest);
     Ok(Shrunk {
         plan: smallest,
@@ -298,6 +304,9 @@ fn begin(
     stack: &Arc<dyn Stack>,
     pace: Pace<'_>,
 ) -> (Option<Plan>, u32) {
+    if answer.has_any_shape() && !aims::are_set(plan) {
+        return begin_with_ends(plan, starts, broken, damage, (answer, stack, pace));
+    }
     let (short, runs) = if plan.boot().is_some() {
         (Some(starts.timed(plan)), 0)
     } else {
@@ -322,22 +331,49 @@ fn begin(
     (short.or(booted), runs + more)
 }
 
+/// The same for a law about data. Its end is cut first, since that keeps the rest of the run as it was.
+fn begin_with_ends(
+    plan: &Plan,
+    starts: &gates::Starts,
+    broken: &Broken,
+    damage: Option<&Damage>,
+    how @ (answer, stack, pace): (&Answer, &Arc<dyn Stack>, Pace<'_>),
+) -> (Option<Plan>, u32) {
+    let (mut short, mut runs) = ends::earliest(plan, broken, &starts.all(), how);
+    let mut timed = starts.timed(plan);
+    timed.faults.retain(|fault| short.faults.iter().any(|kept| kept.name == fault.name));
+    let timed = passes::until(&timed, short.duration_ns);
+    if let Some(booted) = boot::with(&timed, stack.as_ref()).filter(|booted| *booted != short) {
+        runs += 1;
+        if answer.outcome(&booted, stack, pace) == Some(Outcome::Same) {
+            short = booted;
+        }
+    }
+    // The damage names the faults of `plan`.
+    let kept = |index: &usize| short.faults.iter().position(|fault| fault.name == plan.faults[*index].name);
+    let damage = damage.map(|damage| Damage { faults: damage.faults.iter().filter_map(kept).collect(), ..*damage });
+    let (shorter, more) = early::shortest(&short, broken, damage.as_ref(), answer, stack, pace);
+    (shorter.or(Some(short)), runs + more)
+}
+
 /// Whether the law holds without faults, the control runs, and their plan: the `short` one, unless that is no use.
 fn controlled(
     plan: &Plan,
     short: Option<Plan>,
-    broken: &Broken,
+    answer: &Answer,
     stack: &Arc<dyn Stack>,
     pace: Pace<'_>,
     jobs: usize,
 ) -> (Option<bool>, Control, Plan) {
+    let had_faults = !plan.faults.is_empty();
     let controlled = |plan: Plan| {
-        let control = Control::of(&plan, &broken.invariant, stack, pace, jobs);
+        let control = Control::of(&plan, answer.law(), stack, pace, jobs);
         let calm = (!plan.faults.is_empty()).then(|| Plan { faults: Vec::new(), ..plan.clone() });
-        (calm.and_then(|calm| control.holds(&calm, stack, pace)), control, plan)
+        let holds = calm.and_then(|calm| control.holds(&calm, stack, pace));
+        (holds.or((had_faults && plan.faults.is_empty()).then_some(false)), control, plan)
     };
-    // One that fails without its faults may only be too short.
-    let short = short.map(controlled).filter(|(holds, ..)| *holds != Some(false));
+    // One that fails without its faults may only be too short, unless it has lost data.
+    let short = short.map(controlled).filter(|(holds, ..)| *holds != Some(false) || answer.has_any_shape());
     short.unwrap_or_else(|| controlled(plan.clone()))
 }
 

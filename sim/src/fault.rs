@@ -10,7 +10,7 @@ pub use crate::fault_stall::Stall;
 pub use crate::file_pattern::FilePattern;
 #[cfg(not(live))]
 pub use crate::simulated::faults::{
-    at_call, at_call_on, has_commands, hit_nodes, next_command, set_silent, waits_for_calls,
+    at_call, at_call_on, begun, has_commands, hit_nodes, more_than, next_command, set_silent, waits_for_calls,
 };
 pub use crate::trigger::call::{CALLS, CALLS_OF_CONNECTIONS, CALLS_OF_FILES, Call, RARE_CALL};
 pub use crate::trigger::member::{Leaders, Member};
@@ -31,6 +31,18 @@ pub fn ended() -> u64 {
     return crate::simulated::reached::faults_ended();
     #[cfg(live)]
     0
+}
+
+/// The live world has no faults.
+#[cfg(live)]
+pub fn begun() -> Vec<(u32, std::ops::Range<u64>)> {
+    Vec::new()
+}
+
+/// Never returns, since the live world has no faults.
+#[cfg(live)]
+pub async fn more_than(_count: usize) {
+    std::future::pending().await
 }
 
 /// Whether all faults of this run are over, so that clients start no new requests.

@@ -12,13 +12,14 @@ use crate::program::Program;
 use crate::run::analysis::Subject;
 use crate::run::happened::Happened;
 use crate::run::reproduce::{self, Reproduce, VariantOf};
-use crate::run::words::brief;
-use crate::run::{stalls, unsynced};
+use crate::run::words::{brief, moment};
+use crate::run::{stalls, twin, unsynced};
 use anyhow::{Context, Result, bail};
-use scenarios::explain::{Explanation, explain_shrunk};
+use scenarios::explain::{ExplainOptions, Explanation, explain_shrunk};
 use scenarios::replay::{self, Recorded};
 use scenarios::shrink::{self, Event, ShrinkOptions, Shrunk, Size};
 use scenarios::store::StoredRun;
+use scenarios::twin::Comparison;
 use scenarios::{describe, library, planner, usual};
 use serde_json::json;
 use sim::text::counted;
@@ -29,7 +30,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 /// The [work](shrink::work) for smaller plans, unless a time limit replaces it. Their explanation gets a third as much.
-const WORK: u64 = 12_000_000;
+pub(super) const WORK: u64 = 12_000_000;
 
 pub(crate) fn shrink(program: &Program, arguments: &ShrinkArgs) -> Result<Exit> {
     let begun = Instant::now();
@@ -59,13 +60,11 @@ pub(crate) fn shrink(program: &Program, arguments: &ShrinkArgs) -> Result<Exit> 
         needs(&shrunk, program.stack.as_ref()).iter().for_each(|line| println!("  {line}"));
     }
     show_stalls(program, &shrunk);
+    let left = || limit.map(|limit| limit.saturating_sub(begun.elapsed()));
+    let compare = || scenarios::twin::compare(&shrunk, &program.stack, (program.budget(), left()), &stop);
+    let comparison = (!arguments.no_explain).then(compare).flatten();
     let ask = || {
-        let left = limit.map(|limit| limit.saturating_sub(begun.elapsed()));
-        let runs = match left {
-            Some(left) => u64::try_from(left.as_nanos() / shrunk.report.wall.as_nanos().max(1)).ok(),
-            None => Some(WORK / 3 / shrink::work(&shrunk.report)),
-        };
-        let options = explain::options(program, arguments.jobs, runs, left);
+        let options = explaining(program, arguments, &shrunk, comparison.as_ref(), left());
         let explanation = explain_shrunk(&shrunk, &program.stack, &options, &stop);
         let variant = variant.as_ref().map(|variant| variant.effect(program, &shrunk));
         Explanation { variant, ..explanation }
@@ -77,11 +76,9 @@ pub(crate) fn shrink(program: &Program, arguments: &ShrinkArgs) -> Result<Exit> 
     let explanation = (!arguments.no_explain).then(ask);
     let kept = explanation.map(|explanation| explain::keep_and_show(program, &explanation, stored.as_ref()));
     if kept.is_none() && !program.json() {
-        describe::faults(&shrunk.plan).iter().for_each(|fault| println!("  fault: {fault}"));
-        for setting in usual::changed(&shrunk.plan, program.stack.as_ref()) {
-            println!("  setting: {} = {}", setting.name, setting.value);
-        }
+        show_plan(program, &shrunk);
     }
+    let compared = comparison.map(|comparison| keep_and_show(program, &comparison, stored.as_ref()));
     let interrupted = stop.load(Ordering::Relaxed);
     let mut reproduce = Reproduce::of(program, &shrunk.plan, origin.as_deref(), stored.as_ref());
     if reproduce.line().is_empty() {
@@ -98,10 +95,48 @@ pub(crate) fn shrink(program: &Program, arguments: &ShrinkArgs) -> Result<Exit> 
     // A full disk takes nothing from what is printed.
     saved?;
     kept.transpose()?;
+    compared.transpose()?;
     if let Some(why) = &shrunk.report.unstored {
         bail!("the smallest plan isn't stored: {why}");
     }
     Ok(if interrupted { Exit::Interrupted } else { Exit::Success })
+}
+
+/// How to explain `shrunk` in the time that is `left`.
+fn explaining(
+    program: &Program,
+    arguments: &ShrinkArgs,
+    shrunk: &Shrunk,
+    comparison: Option<&Comparison>,
+    left: Option<Duration>,
+) -> ExplainOptions {
+    let runs = match left {
+        Some(left) => u64::try_from(left.as_nanos() / shrunk.report.wall.as_nanos().max(1)).ok(),
+        None => Some(WORK / 3 / shrink::work(&shrunk.report)),
+    };
+    let options = explain::options(program, arguments.jobs, runs, left);
+    // A decisive step says more than the moment until which chance could have saved the run.
+    let is_decided = comparison.is_some_and(|comparison| comparison.decisive.is_some());
+    ExplainOptions { moments: if is_decided { 0 } else { options.moments }, ..options }
+}
+
+fn show_plan(program: &Program, shrunk: &Shrunk) {
+    describe::faults(&shrunk.plan).iter().for_each(|fault| println!("  fault: {fault}"));
+    for setting in usual::changed(&shrunk.plan, program.stack.as_ref()) {
+        println!("  setting: {} = {}", setting.name, setting.value);
+    }
+}
+
+/// Prints `comparison`, and then stores it with its run.
+fn keep_and_show(program: &Program, comparison: &Comparison, run: Option<&StoredRun>) -> Result<()> {
+    if program.json() {
+        println!("{}", json!({"v": 1, "type": "compared", "twin": comparison, "run": run.map(StoredRun::name)}));
+    } else {
+        let step = comparison.decisive.iter().map(|step| format!("decisive step: at {}, {}", moment(step.at_ns), step.what));
+        let lines = step.map(|line| harmless(&line)).chain(analysis::lines(&twin::details(comparison, false)));
+        lines.for_each(|line| println!("  {line}"));
+    }
+    Ok(run.map_or(Ok(()), |run| run.keep_comparison(comparison))?)
 }
 
 /// Shows how far shrinking is.
@@ -157,7 +192,7 @@ fn begin(program: &Program, arguments: &ShrinkArgs) -> Result<Begun> {
 }
 
 /// What is left of the draws and the faults, if the plan had draws.
-fn needs(shrunk: &Shrunk, stack: &dyn sim::stack::Stack) -> Option<String> {
+pub(super) fn needs(shrunk: &Shrunk, stack: &dyn sim::stack::Stack) -> Option<String> {
     let mut parts =
         Vec::from_iter(scenarios::draws::drawn(&shrunk.plan, stack).iter().map(ToString::to_string));
     if parts.is_empty() {

@@ -5,7 +5,7 @@ use super::happened::Happened;
 use super::past::PastRun;
 use super::{
     calls, cause, clues, damage, exits, likely, lost, messages, software, stalls, system, troubles,
-    unmodelled, unsynced,
+    twin, unmodelled, unsynced,
 };
 
 /// Within a topic, they are shown in this order.
@@ -14,6 +14,7 @@ const ALL: &[fn(&Subject<'_>) -> Analysis] = &[
     messages::analysis,
     exits::analysis,
     damage::analysis,
+    twin::analysis,
     cause::poisoned,
     unmodelled::analysis,
     troubles::ignored,

@@ -6,9 +6,10 @@ use crate::kinds::{self, Text};
 use crate::section::{Section, unknown};
 use crate::target::{ANY, Target};
 use crate::value::{self, Between};
+use sim::description::Workload;
 use sim::fault::{CALLS_OF_CONNECTIONS, Call, Cause, Load, Sequence, Trigger, message};
 use sim::history::Fact;
-use sim::stack::Stack;
+use sim::stack::{Choice, Stack};
 use toml::Spanned;
 
 /// When a fault starts.
@@ -151,6 +152,14 @@ fn sequence(table: &Section<'_>, then: Option<Cause>, stack: &dyn Stack, worlds:
     Some(event)
 }
 
+/// Whether a built-in client has an operation called `word`. It reaches a mark of that name.
+fn is_operation(word: &str, stack: &dyn Stack) -> bool {
+    let of = |workload: &Workload| stack.choices(&[("workload.client".to_owned(), workload.name.to_owned())].into());
+    Workload::all().flat_map(of).any(|choice| {
+        matches!(choice, Choice::SomeOf { setting, words } if setting == "workload.operations" && words.iter().any(|own| own == word))
+    })
+}
+
 /// Checks that `name` exists: a role in the scenario and in every variant, a mark of the stack, or a kind of
 /// fact or call.
 fn check(table: &Section<'_>, name: &Spanned<String>, event: &Cause, stack: &dyn Stack, worlds: &[World]) {
@@ -171,7 +180,7 @@ fn check(table: &Section<'_>, name: &Spanned<String>, event: &Cause, stack: &dyn
             let problem = Diagnostic::new(span, "there is no mark to draw", label);
             table.log.push(problem.help("for an unmodified program, write `call = \"any\"`"));
         }
-        Cause::Mark(mark) if mark != ANY && !marks.is_empty() && !marks.contains(&mark.as_str()) => {
+        Cause::Mark(mark) if mark != ANY && !marks.is_empty() && !marks.contains(&mark.as_str()) && !is_operation(mark, stack) => {
             let of = format!("the stack `{}`", stack.name());
             table.log.push(unknown(span, "mark", mark, &of, marks.iter().copied()));
         }

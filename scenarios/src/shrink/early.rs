@@ -1,7 +1,7 @@
 //! Cuts a long run of programs short before anything else is tried, since each later run costs as much as it lasts.
 
 use super::pace::Pace;
-use super::passes::{judges_shares, with_duration};
+use super::passes::{judges_shares, requests, until, with_duration};
 use super::{Answer, Outcome};
 use crate::aims;
 use crate::damage::{Damage, is_about_service};
@@ -83,10 +83,7 @@ fn suspects(plan: &Plan, damage: &Damage, needs_time: bool) -> Vec<Plan> {
 
 /// When the violation first shows. Many laws judge only at the end, but name a request.
 fn shown_ns(plan: &Plan, broken: &Broken) -> u64 {
-    let of =
-        |client| sim::workload::operations(&plan.workload, plan.workload_seed(), client, plan.duration_ns);
-    let named =
-        (0..plan.workload.clients).flat_map(of).filter(|operation| broken.ids.contains(&operation.id));
+    let named = requests(plan).filter(|operation| broken.ids.contains(&operation.id));
     named.map(|operation| operation.at_ns).min().unwrap_or(broken.at_ns)
 }
 
@@ -102,14 +99,6 @@ fn guesses(plan: &Plan, shown_ns: u64) -> Vec<Plan> {
     guesses.sort_by_key(|guess| guess.duration_ns);
     guesses.dedup();
     guesses
-}
-
-/// `plan`, whose load and faults end at `end_ns`.
-fn until(plan: &Plan, end_ns: u64) -> Plan {
-    let mut plan = plan.clone();
-    plan.faults.retain(|fault| fault.start_ns < end_ns);
-    plan.faults.iter_mut().for_each(|fault| fault.end_ns = fault.end_ns.min(end_ns));
-    with_duration(&plan, end_ns)
 }
 
 /// `plan` without the faults that were over before the last one until `at_ns` began. The others come early, if that saves much.

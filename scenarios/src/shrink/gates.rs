@@ -11,6 +11,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 pub(super) struct Starts(Arc<Mutex<BTreeMap<u32, u64>>>);
 
 impl Starts {
+    /// The times at which faults have begun.
+    pub(super) fn all(&self) -> Vec<u64> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).values().copied().collect()
+    }
+
     /// `plan`, whose run it has seen, with those faults at the times that they had, and without those that never began.
     pub(super) fn timed(&self, plan: &Plan) -> Plan {
         let starts_ns = self.0.lock().unwrap_or_else(PoisonError::into_inner);

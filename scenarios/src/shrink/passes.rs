@@ -11,6 +11,7 @@ use sim::duration_text;
 use sim::fault::{Fault, Inject, Member, WHERE_IT_HAPPENED};
 use sim::history::Id;
 use sim::plan::{DiskPlan, NetworkPlan, NodePlan, Plan};
+use sim::stack::Operation;
 use std::collections::BTreeSet;
 
 const MILLISECOND: u64 = 1_000_000;
@@ -286,8 +287,13 @@ impl Shrinking<'_, '_> {
             // They are too few already: with fewer it would only fail more.
             return;
         }
-        self.tester.control_hits(&self.plan);
         let roles: BTreeSet<String> = self.plan.nodes.iter().map(|node| node.role.clone()).collect();
+        let has_one_client = self.plan.nodes.iter().filter(|node| node.is_client()).count() == 1;
+        if self.tester.takes_any_shape() && roles.len() == 2 && has_one_client {
+            // Data needs a server and a client.
+            return;
+        }
+        self.tester.control_hits(&self.plan);
         for role in roles {
             let kept: Vec<NodePlan> =
                 self.plan.nodes.iter().filter(|node| node.role != role).cloned().collect();
@@ -386,20 +392,23 @@ impl Shrinking<'_, '_> {
 }
 
 /// The requests of the plan's clients, sorted by client.
-pub(super) fn operations(plan: &Plan) -> Vec<Id> {
+pub(crate) fn requests(plan: &Plan) -> impl Iterator<Item = Operation> {
     let of =
         |client| sim::workload::operations(&plan.workload, plan.workload_seed(), client, plan.duration_ns);
-    (0..plan.workload.clients).flat_map(of).map(|operation| operation.id).collect()
+    (0..plan.workload.clients).flat_map(of)
+}
+
+/// Their ids.
+pub(super) fn operations(plan: &Plan) -> Vec<Id> {
+    requests(plan).map(|operation| operation.id).collect()
 }
 
 fn last_operation_ns(plan: &Plan) -> u64 {
-    let of =
-        |client| sim::workload::operations(&plan.workload, plan.workload_seed(), client, plan.duration_ns);
-    let all = (0..plan.workload.clients).flat_map(of);
-    all.map(|operation| operation.at_ns).max().unwrap_or(0)
+    requests(plan).map(|operation| operation.at_ns).max().unwrap_or(0)
 }
 
-fn with_operations(plan: &Plan, kept: &[Id]) -> Plan {
+/// `plan` with only these requests.
+pub(crate) fn with_operations(plan: &Plan, kept: &[Id]) -> Plan {
     let mut plan = plan.clone();
     plan.workload.only = Some(ranges(kept));
     plan
@@ -464,8 +473,16 @@ fn with_length(plan: &Plan, index: usize, length_ns: u64) -> Plan {
     plan
 }
 
-/// The plan with a shorter duration, also for faults that wait for a trigger.
-pub(super) fn with_duration(plan: &Plan, duration_ns: u64) -> Plan {
+/// `plan`, whose load and faults end at `end_ns`.
+pub(super) fn until(plan: &Plan, end_ns: u64) -> Plan {
+    let mut plan = plan.clone();
+    plan.faults.retain(|fault| fault.start_ns < end_ns);
+    plan.faults.iter_mut().for_each(|fault| fault.end_ns = fault.end_ns.min(end_ns));
+    with_duration(&plan, end_ns)
+}
+
+/// The plan with another duration, also for faults that wait for a trigger.
+pub(crate) fn with_duration(plan: &Plan, duration_ns: u64) -> Plan {
     let mut plan = Plan { duration_ns, ..plan.clone() };
     plan.workload.steps.retain(|step| step.at_ns < duration_ns);
     for fault in plan.faults.iter_mut().filter(|fault| fault.after.is_some()) {

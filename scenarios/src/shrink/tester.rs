@@ -5,18 +5,23 @@ use super::pace::Pace;
 use crate::runner::RunReport;
 use crate::sandbox::Sandbox;
 use crate::store::{Broken, plan_digest};
-use invariants::{Verdict, recovers};
+use invariants::{Verdict, delivery, isolation, linearizable, order, recovers, store};
 use sim::plan::Plan;
 use sim::stack::Stack;
 use sim::world::FreshChance;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// The laws about data. Their shapes say how damage has shown, while those of other laws tell crashes or assertions apart.
+const ABOUT_DATA: [&str; 5] =
+    [store::LAW.name, linearizable::LAW.name, delivery::LAW.name, order::LAW.name, isolation::LAW.name];
+
 /// The failure that must stay: law, fingerprint, verdict, and what waits where something does.
 #[derive(Clone, Debug)]
 pub(crate) struct Answer {
     law: String,
-    fingerprint: String,
+    /// `None` if any will do.
+    fingerprint: Option<String>,
     verdict: Verdict,
     waits: Option<String>,
 }
@@ -34,13 +39,30 @@ pub(crate) enum Outcome {
 
 impl Answer {
     pub(crate) fn to(broken: &Broken, verdict: Verdict) -> Self {
-        let (law, fingerprint) = (broken.invariant.clone(), broken.fingerprint.clone());
+        let (law, fingerprint) = (broken.invariant.clone(), Some(broken.fingerprint.clone()));
         Self { law, fingerprint, verdict, waits: waits(broken) }
+    }
+
+    /// Takes any violation of its law for the same, if that `is_allowed` and the law is about data.
+    pub(super) fn in_any_shape(mut self, is_allowed: bool) -> Self {
+        self.fingerprint.take_if(|_| is_allowed && ABOUT_DATA.contains(&self.law.as_str()));
+        self
+    }
+
+    pub(super) fn has_any_shape(&self) -> bool {
+        self.fingerprint.is_none()
+    }
+
+    pub(super) fn law(&self) -> &str {
+        &self.law
     }
 
     fn is_in(&self, report: &RunReport) -> bool {
         let verdict = report.laws.iter().find(|law| law.law.name == self.law).map(|law| law.finding.verdict);
-        let is_same = |one: &Broken| one.fingerprint == self.fingerprint && waits(one) == self.waits;
+        let is_same = |one: &Broken| {
+            let fits = self.fingerprint.as_ref().is_none_or(|own| *own == one.fingerprint);
+            one.invariant == self.law && fits && waits(one) == self.waits
+        };
         verdict == Some(self.verdict) && report.broken().iter().any(is_same)
     }
 
@@ -97,6 +119,8 @@ pub(crate) struct Tester<'a> {
     spent: bool,
     tried: BTreeMap<String, bool>,
     control: Control,
+    /// The number of nodes with which a plan needs no control runs. Fewer requests or faults are no excuse for wrong data.
+    uncontrolled: Option<usize>,
 }
 
 impl<'a> Tester<'a> {
@@ -119,6 +143,7 @@ impl<'a> Tester<'a> {
             spent: false,
             tried: BTreeMap::new(),
             control,
+            uncontrolled: None,
         }
     }
 
@@ -133,7 +158,15 @@ impl<'a> Tester<'a> {
 
     /// From now on, what alone saves `plan` must save each smaller one.
     pub(super) fn control_settings(&mut self, plan: &Plan) {
-        self.control.keep_settings(plan, self.stack, self.pace, self.jobs);
+        if self.takes_any_shape() {
+            self.uncontrolled = Some(plan.nodes.len());
+        } else {
+            self.control.keep_settings(plan, self.stack, self.pace, self.jobs);
+        }
+    }
+
+    pub(super) fn takes_any_shape(&self) -> bool {
+        self.answer.has_any_shape()
     }
 
     /// From now on, each smaller plan must survive each hit alone if `plan` does.
@@ -173,9 +206,9 @@ impl<'a> Tester<'a> {
     fn ask(&mut self, plans: &[Plan]) -> Vec<bool> {
         let digests: Vec<String> = plans.iter().map(plan_digest).collect();
         let (answer, stack, pace, tried) = (&self.answer, self.stack, self.pace, &self.tried);
-        let control = &self.control;
+        let (control, uncontrolled) = (&self.control, self.uncontrolled);
         let explains = |plan: &Plan| {
-            answer.outcome(plan, stack, pace) == Some(Outcome::Same) && control.passes(plan, stack, pace)
+            answer.outcome(plan, stack, pace) == Some(Outcome::Same) && (uncontrolled == Some(plan.nodes.len()) || control.passes(plan, stack, pace))
         };
         let answers: Vec<(bool, bool)> = std::thread::scope(|scope| {
             let asked: Vec<_> = plans

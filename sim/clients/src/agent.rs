@@ -5,6 +5,7 @@ use super::operations::{Caller, LAST_CLIENT};
 use super::patience::Patience;
 use super::settings::{Endpoint, LAST_KEY, Settings};
 use super::{Connection, Protocol, Trouble, Why, leader, messages, reread, staying, transactions, value};
+use futures_util::future::join;
 use sim::history::{Digest, Fact, FailureKind, Id};
 use sim::node::record;
 use sim::stack::{Deployment, Process, Task};
@@ -35,15 +36,21 @@ pub async fn attend(process: Process) {
     if let Some((settings, endpoint)) = Settings::all(&process.deployment).into_iter().find_map(own) {
         let settings = Arc::new(settings);
         let _admitting = sim::task::spawn(admit(settings.clone(), endpoint.clone()));
-        #[cfg(not(live))]
-        super::silence::watch(process.deployment.plan(), &settings, &endpoint);
+        let own = (settings.clone(), endpoint.clone());
+        let watching = async {
+            #[cfg(not(live))]
+            super::silence::watch(&settings, &endpoint).await;
+        };
         let answer = move |question: Vec<u8>| {
-            let (settings, endpoint) = (settings.clone(), endpoint.clone());
+            let (settings, endpoint) = own.clone();
             async move { answer(&settings, &endpoint, &question).await }
         };
-        if let Err(error) = sim::rpc::serve(PORT, answer).await {
-            record(Fact::Note { text: format!("nobody can ask what this replica holds: {error}") });
-        }
+        let serving = async {
+            if let Err(error) = sim::rpc::serve(PORT, answer).await {
+                record(Fact::Note { text: format!("nobody can ask what this replica holds: {error}") });
+            }
+        };
+        join(serving, watching).await;
     }
     std::future::pending().await
 }

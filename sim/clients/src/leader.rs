@@ -74,11 +74,12 @@ impl Leader {
     }
 }
 
-/// Watches the current node's program, if a fault needs its role's leader and the role has no command for that.
+/// Watches the current node's program, if a fault may need its role's leader and the role has no command for that.
 pub(super) fn watch(process: &Process) {
     let (deployment, node) = (&process.deployment, &process.node);
-    if !needs_leader(&node.role) || deployment.program(&node.role, "leader").is_some_and(|it| !it.is_empty())
-    {
+    // The runs of one boot all ask, so that a later fault doesn't change what happens before it.
+    let is_needed = needs_leader(&node.role) || deployment.plan().is_some_and(|plan| plan.boot().is_some());
+    if !is_needed || deployment.program(&node.role, "leader").is_some_and(|it| !it.is_empty()) {
         return;
     }
     let stores = Settings::all(deployment);

@@ -59,10 +59,11 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
         let settings = all.swap_remove(client.index as usize % all.len());
         let _poisoning = poison.filter(|_| client.index == 0).map(sim::task::spawn);
         let mut operations = client.operations;
+        let last_ns = operations.last().map_or(0, |last| last.at_ns);
+        let end = Instant::from_nanos(client.deployment.plan().map_or(last_ns, |plan| plan.duration_ns));
         if settings.is_mixed() || settings.protocol.about().needs_preparation {
-            let end = operations.last().map_or(0, |last| last.at_ns);
             // The requests that were due meanwhile would all come at once. But a run without any would show nothing.
-            if mix::prepare(&settings, Instant::from_nanos(end)).await {
+            if mix::prepare(&settings, end).await {
                 operations.retain(|operation| operation.at_ns >= Instant::now().as_nanos());
             }
         }
@@ -81,6 +82,8 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
             under_way.push(sim::task::spawn(async move { caller.make(operation).await }));
             under_way.retain(|task| !task.is_finished());
         }
+        // It waits as for a further request, so that the run until then is the same with and without one.
+        sleep_until(end).await;
         for task in under_way {
             let _ = task.await;
         }

@@ -6,7 +6,6 @@ use super::settings::{Endpoint, LAST_KEY, Settings};
 use super::{Connection, Protocol, Trouble};
 use sim::fault;
 use sim::history::FailureKind;
-use sim::plan::Plan;
 use sim::time::{sleep, timeout};
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,24 +19,21 @@ const ASKS_FOR: Duration = Duration::from_secs(5);
 const UNANSWERED: Duration = Duration::from_secs(1);
 const CLOSED: Duration = Duration::from_secs(30);
 
-/// Whether a fault of `plan` could restart a replica that another fault has left hanging.
-fn may_hide_a_hang(plan: &Plan) -> bool {
-    plan.faults.len() > 1 && plan.faults.iter().any(|fault| fault.inject.restarts())
-}
-
-/// Starts to watch the replica at `endpoint`, which is on the current node.
-pub(super) fn watch(plan: Option<&Plan>, settings: &Arc<Settings>, endpoint: &Endpoint) {
+/// Watches the replica at `endpoint`, which is on the current node, from the first fault on. So the run until then is the one without
+/// faults.
+pub(super) async fn watch(settings: &Arc<Settings>, endpoint: &Endpoint) {
     // The pages of a web service may have effects.
-    let is_cluster = settings.replicas.len() > 1 && settings.protocol != Protocol::Web;
-    let Some(plan) = plan.filter(|plan| is_cluster && may_hide_a_hang(plan)) else { return };
-    let first_ns = plan.faults.iter().map(|fault| fault.start_ns).min().unwrap_or(0);
+    if settings.replicas.len() < 2 || settings.protocol == Protocol::Web {
+        return;
+    }
+    fault::more_than(0).await;
     let watcher = Watcher {
         settings: settings.clone(),
         endpoint: endpoint.clone(),
         unanswered: Duration::ZERO,
         closed: Duration::ZERO,
     };
-    sim::task::spawn(watcher.run(Duration::from_nanos(first_ns)));
+    sim::task::spawn(watcher.run());
 }
 
 struct Watcher {
@@ -49,12 +45,8 @@ struct Watcher {
 }
 
 impl Watcher {
-    /// Asks from the first fault on, which can't begin before `first`. So the run until then is the one without faults.
-    async fn run(mut self, first: Duration) {
-        sleep(first.saturating_sub(sim::control::now())).await;
-        while !fault::have_begun() && !fault::are_over() {
-            sleep(POLL).await;
-        }
+    async fn run(mut self) {
+        sleep(POLL).await;
         let mut kept = None;
         while !fault::are_over() {
             match self.await_answer(&mut kept).await {

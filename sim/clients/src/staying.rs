@@ -6,12 +6,13 @@
 use super::pool::Pool;
 use super::settings::{self, Endpoint, Settings};
 use super::{Protocol, generations, value, watched};
-use sim::fault::{Cause, Fault, Inject, Member};
+use futures_util::future::join;
+use sim::fault::{self, Cause, Fault, Inject, Member};
 use sim::history::{Digest, Fact, Id};
 use sim::node::record;
 use sim::plan::Plan;
 use sim::stack::Deployment;
-use sim::time::{Instant, sleep, sleep_until, timeout};
+use sim::time::{Instant, sleep, timeout};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
@@ -33,9 +34,9 @@ struct Known {
     confirmed: BTreeMap<String, (Instant, String)>,
     /// The nodes that confirmed a write before the first fault.
     writers: BTreeSet<String>,
-    /// When the first fault may begin, and the first that waits for no call or mark.
-    first_fault_ns: Option<u64>,
-    first_timed_ns: Option<u64>,
+    /// The indexes of the faults that wait for no call or mark, and of those during which these clients ask.
+    timed: BTreeSet<u32>,
+    asked: BTreeSet<u32>,
     /// The keys of the clients that stay.
     keys: BTreeSet<String>,
     requests: u32,
@@ -52,15 +53,17 @@ pub(super) fn confirm(settings: &Settings, node: &str, key: &str) {
         return;
     }
     KNOWN.with_borrow_mut(|known| {
-        let now = Instant::now();
-        let is_before = |fault_ns: Option<u64>| fault_ns.is_none_or(|fault_ns| now.as_nanos() < fault_ns);
+        let (now, begun) = (Instant::now(), fault::begun());
         let last = known.confirmed.get(node);
         let takes_turns = last.is_some_and(|(last, _)| known.confirmed.values().any(|(at, _)| at > last));
         known.confirmed.insert(node.to_owned(), (now, key.to_owned()));
-        if is_before(known.first_fault_ns) {
+        if begun.is_empty() {
             known.writers.insert(node.to_owned());
-        } else if takes_turns && is_before(known.first_timed_ns) && sim::fault::ended() == 0 {
-            // A fault may have begun, but one failover doesn't give the lead back.
+        } else if takes_turns
+            && fault::ended() == 0
+            && !begun.iter().any(|(index, _)| known.timed.contains(index))
+        {
+            // A fault has begun, but one failover doesn't give the lead back.
             known.writers.extend(known.confirmed.keys().cloned());
         }
     });
@@ -79,33 +82,51 @@ pub(super) fn keys(settings: &Settings) -> BTreeSet<String> {
 /// Runs `users`, and beside them a client for each target during the faults of `plan`.
 pub async fn stay(deployment: &Deployment, plan: &Plan, users: impl Future<Output = ()>) {
     let main = Settings::all(deployment).into_iter().find(|settings| settings.is_spread);
-    let first_fault_ns = plan.faults.iter().map(|fault| fault.start_ns).min();
-    let first_timed_ns =
-        plan.faults.iter().filter(|fault| !is_counted(fault)).map(|fault| fault.start_ns).min();
+    let main = main.filter(|_| deployment.setting(settings::STAY) == "true");
     KNOWN.with_borrow_mut(|known| {
-        (known.first_fault_ns, known.first_timed_ns) = (first_fault_ns, first_timed_ns)
+        known.timed =
+            (0..).zip(&plan.faults).filter(|(_, fault)| !is_counted(fault)).map(|(index, _)| index).collect();
+        known.asked = main.iter().flat_map(|settings| asked(plan, settings)).collect();
     });
-    let mut clients = Vec::new();
-    if let Some(settings) = main.filter(|_| deployment.setting(settings::STAY) == "true") {
-        let windows = windows(plan, &settings);
-        for (number, node) in (FIRST_CLIENT..).zip(&plan.nodes).filter(|_| !windows.is_empty()) {
-            let Some(endpoint) = settings.targets.iter().find(|target| target.node == node.name) else {
-                continue;
-            };
+    let Some(settings) = main else { return users.await };
+    let staying = async {
+        if !settings.protocol.about().has_sessions && window(0, plan.duration_ns).await.is_none() {
+            return;
+        }
+        let start = |(number, node): (u32, &sim::plan::NodePlan)| {
             let client = Arc::new(Staying {
                 number,
                 slot: settings.keys + u64::from(number - FIRST_CLIENT),
-                endpoint: endpoint.clone(),
+                endpoint: settings.targets.iter().find(|target| target.node == node.name)?.clone(),
                 pool: Pool::new(&settings, number),
                 settings: settings.clone(),
             });
-            clients.push(sim::task::spawn(client.run(windows.clone(), plan.duration_ns)));
+            Some(sim::task::spawn(client.run(plan.duration_ns)))
+        };
+        for client in Vec::from_iter((FIRST_CLIENT..).zip(&plan.nodes).filter_map(start)) {
+            let _ = client.await;
         }
-    }
-    users.await;
-    for client in clients {
-        let _ = client.await;
-    }
+    };
+    join(users, staying).await;
+}
+
+/// The times of the faults so far during which these clients ask. They know of no later one.
+fn windows() -> Vec<Range<u64>> {
+    let is_asked = |index: &u32| KNOWN.with_borrow(|known| known.asked.contains(index));
+    fault::begun().into_iter().filter(|(index, _)| is_asked(index)).map(|(_, times)| times).collect()
+}
+
+/// Waits for the one of [`windows`] with this `index`, but not beyond `until_ns`.
+async fn window(index: usize, until_ns: u64) -> Option<Range<u64>> {
+    let begins = async {
+        loop {
+            match windows().get(index) {
+                Some(window) => return window.clone(),
+                None => fault::more_than(fault::begun().len()).await,
+            }
+        }
+    };
+    timeout(Duration::from_nanos(until_ns.saturating_sub(Instant::now().as_nanos())), begins).await.ok()
 }
 
 /// Whether `fault` waits for a call or a mark. Further requests would change which one that is.
@@ -117,9 +138,9 @@ fn is_counted(fault: &Fault) -> bool {
         .any(|part| matches!(part, Cause::Call(_) | Cause::Mark(_)))
 }
 
-/// When the targets are cut off from each other, by start. If reads must be linearizable, or each write is kept, also when one is
-/// down or paused: a write that meets a leader without its quorum is the likeliest to reach only some replicas.
-fn windows(plan: &Plan, settings: &Settings) -> Vec<Range<u64>> {
+/// The faults that cut the targets off from each other. If reads must be linearizable, or each write is kept, also those that take
+/// one down or pause it: a write that meets a leader without its quorum is the likeliest to reach only some replicas.
+fn asked(plan: &Plan, settings: &Settings) -> Vec<u32> {
     let targets = &settings.targets;
     let is_target = |name: &str| {
         let is_meant = |node: &&sim::plan::NodePlan| {
@@ -135,7 +156,7 @@ fn windows(plan: &Plan, settings: &Settings) -> Vec<Range<u64>> {
     let is_strict = settings.writes_per_key > 0
         || settings.is_mixed()
         || plan.expect.get("linearizable").is_some_and(|verdict| verdict == "held" || verdict == "violated");
-    let matters = |fault: &&Fault| match (&fault.inject, fault.inject.links()) {
+    let matters = |fault: &Fault| match (&fault.inject, fault.inject.links()) {
         (Inject::Cut(_) | Inject::Flap(_) | Inject::Clog(_), Some((from, to))) => {
             [from, to].iter().all(|side| side.iter().any(|name| is_target(name)))
         }
@@ -144,10 +165,11 @@ fn windows(plan: &Plan, settings: &Settings) -> Vec<Range<u64>> {
             is_strict && is_away && inject.targets().into_iter().any(is_target)
         }
     };
-    let faults = plan.faults.iter().filter(|fault| !is_counted(fault)).filter(matters);
-    let mut windows = Vec::from_iter(faults.map(|fault| fault.start_ns..fault.end_ns));
-    windows.sort_by_key(|window| window.start);
-    windows
+    (0..)
+        .zip(&plan.faults)
+        .filter(|(_, fault)| !is_counted(fault) && matters(fault))
+        .map(|(index, _)| index)
+        .collect()
 }
 
 struct Staying {
@@ -160,28 +182,32 @@ struct Staying {
 }
 
 impl Staying {
-    async fn run(self: Arc<Self>, windows: Vec<Range<u64>>, duration_ns: u64) {
+    async fn run(self: Arc<Self>, duration_ns: u64) {
+        let now_ns = || Instant::now().as_nanos();
         let mut is_reading = false;
         // A session can't be opened without a quorum, so it must exist before the first fault.
-        let is_early = || windows.iter().all(|window| (Instant::now() + SOON).as_nanos() < window.start);
-        while self.settings.protocol.about().has_sessions && !is_reading && is_early() {
-            sleep(SOON).await;
+        while self.settings.protocol.about().has_sessions && !is_reading {
+            let next_ns = (Instant::now() + SOON).as_nanos().min(duration_ns);
+            if window(0, next_ns).await.is_some() || now_ns() >= duration_ns {
+                break;
+            }
             is_reading = self.read(self.key()).await;
         }
-        for window in &windows {
-            sleep_until(Instant::from_nanos(window.start + 1)).await;
-            while Instant::now().as_nanos() < (window.end + AFTER_NS).min(duration_ns) {
-                let begun = Instant::now();
-                let is_on = windows.iter().any(|window| window.contains(&begun.as_nanos()));
+        for index in 0.. {
+            let Some(own) = window(index, duration_ns).await else { return };
+            while now_ns() < (own.end + AFTER_NS).min(duration_ns) {
+                let (begun, known) = (Instant::now(), windows());
+                let is_on = known.iter().any(|window| window.contains(&begun.as_nanos()));
                 let has_failed = is_on && self.may_write(is_reading) && !self.write_while_reading().await;
                 is_reading = self.read(self.newest()).await;
                 let works = is_reading && !has_failed;
-                let next = begun + if works { SELDOM } else { SOON };
+                let next_ns = (begun + if works { SELDOM } else { SOON }).as_nanos().min(duration_ns);
                 // A request to the others at each fault's end would always start the catch-up, and hide the bugs of a quiet one.
-                let ends = windows.iter().filter(|_| !works).map(|window| window.end + 1);
-                let changes = windows.iter().map(|window| window.start + 1).chain(ends);
-                let change = changes.map(Instant::from_nanos).filter(|change| *change > begun).min();
-                sleep_until(next.min(change.unwrap_or(next)).min(Instant::from_nanos(duration_ns))).await;
+                let ends = known
+                    .iter()
+                    .map(|window| window.end + 1)
+                    .filter(|end_ns| !works && *end_ns > begun.as_nanos());
+                window(known.len(), ends.fold(next_ns, u64::min)).await;
             }
         }
     }

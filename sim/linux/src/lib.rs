@@ -15,6 +15,8 @@ pub mod cost;
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", not(live))))]
 mod elsewhere;
 #[cfg(not(live))]
+pub mod executed;
+#[cfg(not(live))]
 pub mod files;
 #[cfg(not(live))]
 pub mod inputs;

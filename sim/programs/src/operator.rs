@@ -8,10 +8,11 @@ use sim::task::JoinSet;
 use sim::{node, time};
 use std::time::Duration;
 
-/// Runs the commands for the current node until the result is dropped. Without such a fault, it starts no task.
+/// Runs the commands for the current node until the result is dropped.
 pub(crate) fn attend(process: &Process) -> JoinSet<()> {
     let mut attending = JoinSet::new();
-    if sim::fault::has_commands() {
+    // The runs of one boot all wait, so that a later fault doesn't change what happens before it.
+    if sim::fault::has_commands() || process.deployment.plan().is_some_and(|plan| plan.boot().is_some()) {
         let process = process.clone();
         attending.spawn(async move {
             let mut running = JoinSet::new();

@@ -15,7 +15,7 @@ pub use armed::{at_call, at_call_on, waits_for_calls};
 pub use commands::{has_commands, next_command};
 pub(crate) use effect::{counts_messages, handshake_lost, sent, strikes};
 pub(crate) use injection::{Heal, Injectable, Injection, Schedule};
-pub use waits::{hit_nodes, set_silent};
+pub use waits::{begun, hit_nodes, more_than, set_silent};
 
 use super::event_queue::QueuedEvent;
 use super::kernel::{self, Kernel};
@@ -115,6 +115,7 @@ fn begin(beginning: Beginning) {
         let running = nodes.iter().filter(|node| kernel.node(**node).running).count();
         effect::begin(index, fault.effect().counted, &nodes, running as u64);
         kernel.record(WORLD, Fact::FaultStart { fault: index, nodes: nodes.clone() });
+        kernel.armed.waits.note_beginning(index, kernel.event_queue.now_ns()..end_ns);
         let aim = aim(kernel, &*fault, &nodes, trigger_node);
         let named = if nodes.len() == kernel.nodes.len() { &aim } else { &nodes };
         let roles = named.iter().map(|node| kernel.node(*node).plan.role.clone()).collect();

@@ -27,6 +27,7 @@ const CLOSE_WAIT: u8 = 8;
 impl Thread {
     /// Answers a call, and reports it to the faults that wait for one.
     pub(crate) async fn answer_observed(self: &Rc<Self>, call: Call) -> Answer<Reply> {
+        self.trace_call(call);
         let name = if waits_for_calls() { self.kind_of(call) } else { None };
         let file = name.and_then(|_| self.changed_path(call));
         // Most attempts to accept find nobody, so only a success counts.
@@ -57,7 +58,7 @@ impl Thread {
     }
 
     /// The path of the file or folder that one of [`sim::fault::CALLS`] changes.
-    fn changed_path(&self, Call { number, args }: Call) -> Option<String> {
+    pub(super) fn changed_path(&self, Call { number, args }: Call) -> Option<String> {
         let here = libc::AT_FDCWD as u64;
         match number {
             call::sync | call::syncfs | call::msync => None,

@@ -7,6 +7,7 @@
 mod choice;
 mod code;
 mod company;
+mod executed;
 mod meanwhile;
 mod modules;
 mod probes;
@@ -57,6 +58,8 @@ pub(crate) struct OfProcess {
     modules: Modules,
     traps: traps::Traps,
     probed: probes::Probed,
+    /// Whether it has got the traps of a traced run.
+    is_traced: bool,
 }
 
 /// What a thread knows.
@@ -68,6 +71,7 @@ pub(crate) struct OfThread {
     trap: Cell<u64>,
     /// Until then it sleeps, unless it is woken.
     sleeps_until_ns: Cell<u64>,
+    calling: executed::Calling,
 }
 
 struct Stall {
@@ -136,7 +140,9 @@ impl Thread {
     /// Sets the sites of the turn that begins.
     pub(crate) fn prepare_sites(&self) {
         let host = &self.process.host;
-        let Some(chooser) = host.follow_fault() else { return };
+        let chooser = host.follow_fault();
+        self.prepare_trace();
+        let Some(chooser) = chooser else { return };
         chooser.count_turn();
         let has_company = host.has_company();
         // A thread that is alone on its node can still race with other nodes.
@@ -153,8 +159,11 @@ impl Thread {
         let host = &self.process.host;
         let (met, registers) = host.shared.with(|page| (page.sites.met, page.sites.registers));
         let is_known = match met {
-            site::TRAP => self.meet_trap(registers),
-            site::BEFORE_CALL | site::AFTER_CALL => self.meet_call(met, registers).is_some(),
+            site::TRAP => self.meet_traced(registers[0]).is_some() | self.meet_trap(registers),
+            site::BEFORE_CALL | site::AFTER_CALL => {
+                self.trace_around_call(met, registers);
+                self.meet_call(met, registers).is_some()
+            }
             _ => return false,
         };
         let next = self.stalls.next.take();

@@ -7,6 +7,8 @@ use crate::history::NodeIndex;
 use crate::simulated::kernel::{self, Kernel};
 use crate::stack::listed_roles;
 use std::collections::BTreeMap;
+use std::ops::Range;
+use std::task::{Poll, Waker};
 
 /// The time until a fault that waits is tried again.
 pub(super) const RETRY_NS: u64 = 50_000_000;
@@ -20,6 +22,40 @@ pub(crate) struct Waits {
     silent: BTreeMap<NodeIndex, u32>,
     /// By active fault, the nodes that it aims at.
     pub(super) aims: BTreeMap<u32, Vec<NodeIndex>>,
+    /// The index and the times of each fault that has begun, and the tasks that wait for the next.
+    begun: Vec<(u32, Range<u64>)>,
+    wakers: Vec<Waker>,
+}
+
+impl Waits {
+    pub(super) fn note_beginning(&mut self, index: u32, times_ns: Range<u64>) {
+        self.begun.push((index, times_ns));
+        self.wakers.drain(..).for_each(Waker::wake);
+    }
+}
+
+/// The faults that have begun so far, in that order: the index of each in the plan, and its true times.
+///
+/// Code in a run asks this, and not the plan, so that no later fault changes what happens before it.
+pub fn begun() -> Vec<(u32, Range<u64>)> {
+    kernel::with(|kernel| kernel.armed.waits.begun.clone())
+}
+
+/// Waits until more than `count` faults have [begun].
+pub async fn more_than(count: usize) {
+    std::future::poll_fn(|context| {
+        kernel::with(|kernel| {
+            let Waits { begun, wakers, .. } = &mut kernel.armed.waits;
+            if begun.len() > count {
+                return Poll::Ready(());
+            }
+            if !wakers.iter().any(|waker| waker.will_wake(context.waker())) {
+                wakers.push(context.waker().clone());
+            }
+            Poll::Pending
+        })
+    })
+    .await;
 }
 
 /// What the fault with this `index` must wait for, if it would hit `nodes` now.

@@ -97,6 +97,24 @@ impl Tables {
         })
     }
 
+    /// The index, name and file of each function.
+    pub(in crate::machine) fn sources(&self) -> impl Iterator<Item = (usize, &str, &str)> {
+        (0..word(&self.bytes, 8, 8).min(self.bytes.len())).filter_map(|index| {
+            let function = self.nth_function(index)?;
+            let unit = self.table(1) + 4 * (function.field(8) + function.value(5, function.entry)?);
+            Some((index, function.name(), text(&self.bytes, self.table(2) + self.number(unit))))
+        })
+    }
+
+    /// The addresses at which another line of the function with this `index` begins.
+    pub(in crate::machine) fn line_starts(&self, index: usize) -> Vec<usize> {
+        self.nth_function(index)
+            .iter()
+            .flat_map(|function| function.values(6))
+            .map(|(code, _)| code.start)
+            .collect()
+    }
+
     /// The function at `code`, and the size of its frame there.
     pub(in crate::machine) fn frame(&self, code: usize) -> Option<(&str, usize)> {
         let function = self.function(code)?;

@@ -1,5 +1,6 @@
 //! What a program or library has for stalls: its atomic instructions, its functions, and their names.
 
+use super::executed::Start;
 use super::unwind::Table;
 use crate::machine::branch;
 use crate::machine::disk::read;
@@ -12,7 +13,7 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock};
 
 /// Decoding from this many bytes before an instruction nearly always meets its beginning.
 const RUN_UP: usize = 40;
@@ -54,6 +55,8 @@ pub(super) struct Code {
     pub(super) sites: Vec<Site>,
     /// Why some or all of its atomic instructions get no traps.
     pub(super) obstacle: Option<&'static str>,
+    /// Known once a run has been traced.
+    pub(super) starts: OnceLock<Vec<Start>>,
 }
 
 /// Gives the functions of a program in Go, from its [`Code`] without sites, and whether a call of each counts as atomic.
@@ -143,6 +146,11 @@ impl Code {
         };
         let segment = self.segments.iter().find(has)?;
         elf.part(segment.offset as usize, segment.length as usize).get((address - segment.address) as usize..)
+    }
+
+    /// The code from `address` on, in the `content` of its file.
+    pub(super) fn code_from<'a>(&self, content: &'a [u8], address: u64) -> Option<&'a [u8]> {
+        self.from(&Elf(content), address, true)
     }
 
     fn frames_of(&self, elf: &Elf<'_>) -> Option<Table> {

@@ -54,11 +54,13 @@ pub(super) struct Module {
     /// As the node sees it, and a hash of its name.
     pub(super) path: String,
     name: u32,
+    /// As the host has it.
+    pub(super) real: String,
     pub(super) origin: Origin,
     pub(super) code: Arc<Code>,
     /// What the process adds to the file's addresses.
     pub(super) shift: u64,
-    go: Option<Rc<Tables>>,
+    pub(super) go: Option<Rc<Tables>>,
     /// By address.
     known: RefCell<BTreeMap<u64, (Origin, Option<Rule>)>>,
 }
@@ -80,7 +82,7 @@ pub(super) struct Caller {
 impl Caller {
     /// Tells it from others, wherever its file is mapped.
     pub(super) fn word(&self) -> u64 {
-        u64::from(self.module.name) << 32 ^ self.address.wrapping_sub(self.module.shift)
+        self.module.word(self.address.wrapping_sub(self.module.shift))
     }
 
     /// Whether this function of a runtime may be a lock, a condition or a semaphore.
@@ -94,19 +96,29 @@ impl Caller {
 
     /// Those that are inlined come first.
     pub(super) fn frames(&self, pid: i32) -> Vec<Frame> {
-        let Module { go, path, code, shift, .. } = &*self.module;
-        let of_go = go.iter().flat_map(|go| go.calls(pid, self.address as usize));
-        let mut frames =
-            Vec::from_iter(of_go.map(|(file, line, name, _)| Frame::at_line(name, file, line as u32)));
-        if frames.is_empty() {
-            let offset = self.address.wrapping_sub(*shift);
-            frames.push(Frame::at_offset(code.function(offset), path, offset));
-        }
-        frames
+        self.module.frames(pid, self.address)
     }
 }
 
 impl Module {
+    /// Tells the instruction at `offset` of its file from all others.
+    pub(super) fn word(&self, offset: u64) -> u64 {
+        u64::from(self.name) << 32 ^ offset
+    }
+
+    /// The calls at `address`. Those that are inlined come first.
+    pub(super) fn frames(&self, pid: i32, address: u64) -> Vec<Frame> {
+        let Self { go, path, code, shift, .. } = self;
+        let of_go = go.iter().flat_map(|go| go.calls(pid, address as usize));
+        let mut frames =
+            Vec::from_iter(of_go.map(|(file, line, name, _)| Frame::at_line(name, file, line as u32)));
+        if frames.is_empty() {
+            let offset = address.wrapping_sub(*shift);
+            frames.push(Frame::at_offset(code.function(offset), path, offset));
+        }
+        frames
+    }
+
     fn new(process: &Process, addresses: Range<u64>, offset: u64, real: &str) -> Self {
         let (pid, path) = (process.pid.get(), process.host.disk.seen(real.as_ref()));
         let name = path.rsplit('/').next().unwrap_or_default();
@@ -138,7 +150,17 @@ impl Module {
         let shifted = code.and_then(|code| Some((code.shift(&addresses, offset)?, code)));
         let (shift, code) = shifted.unwrap_or_else(|| (addresses.start.wrapping_sub(offset), Arc::default()));
         let go = code.is_go.then(|| Tables::cached(pid)).flatten();
-        Self { name: hash_text(name), addresses, path, origin, code, shift, go, known: RefCell::default() }
+        Self {
+            name: hash_text(name),
+            real: real.to_owned(),
+            addresses,
+            path,
+            origin,
+            code,
+            shift,
+            go,
+            known: RefCell::default(),
+        }
     }
 
     /// Whose the instruction at `address` is, and how to leave its frame.

@@ -55,7 +55,7 @@ impl Module {
 
 impl Thread {
     /// Through this file, code can be written too.
-    fn code_memory(&self) -> std::io::Result<File> {
+    pub(super) fn code_memory(&self) -> std::io::Result<File> {
         OpenOptions::new().read(true).write(true).open(format!("/proc/{}/mem", self.process.thawed()))
     }
 

@@ -1,0 +1,92 @@
+//! What a failing run has and its passing twins lack, if `shrink` or a sweep has compared them.
+
+use super::analysis::{Analysis, Block, Column, Row, Subject, Topic};
+use super::words::{moment, one_line};
+use scenarios::twin::{Call, Comparison, Function, Logged};
+use sim::duration_text::readable;
+use sim::text::counted;
+
+/// Number of functions and of log lines that are shown at once, and of the lines of one function.
+const SHOWN_MOST: usize = 8;
+const PLACES_MOST: usize = 4;
+const LETTERS_MOST: usize = 200;
+
+pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
+    let mut found = Analysis::new("twin", Topic::Cause, "The decisive step");
+    let Some(comparison) = run.stored.as_ref().and_then(|run| run.comparison().ok()?) else { return found };
+    found.lead = lead(&comparison);
+    found.details = details(&comparison, true);
+    found.field("twin", &comparison);
+    found
+}
+
+/// The decisive step and the first suspect.
+pub(crate) fn lead(comparison: &Comparison) -> Option<String> {
+    let step = comparison.decisive.as_ref()?;
+    let suspect = match (comparison.functions.first(), comparison.logged.first()) {
+        (Some(function), _) => format!("; the first suspect is `{}`", place(function)),
+        (None, Some(line)) => format!("; only the failing run logs `{}`", one_line(&line.line, LETTERS_MOST)),
+        (None, None) => String::new(),
+    };
+    Some(format!("at {}, {}{suspect}", moment(step.at_ns), step.what))
+}
+
+/// All of `comparison` but its decisive step. Only if it `is_whole` does it have the less likely suspects.
+pub(crate) fn details(comparison: &Comparison, is_whole: bool) -> Vec<Block> {
+    let Comparison { invariant, functions, logged, calls, gaps, twins, .. } = comparison;
+    let mut blocks = Vec::new();
+    if comparison.decisive.is_some() {
+        let later = match (comparison.harmless_after_ns, comparison.harmful_after_ns) {
+            (Some(by_ns), _) => format!(", and also if it comes {} later", readable(by_ns)),
+            (None, Some(by_ns)) => format!(", but not if it comes {} later", readable(by_ns)),
+            (None, None) => String::new(),
+        };
+        blocks.push(Block::Text(format!("without that step, `{invariant}` holds{later}")));
+    }
+    let function = |one: &Function| {
+        let others = match twins - one.lacking {
+            0 => String::new(),
+            count => format!(", also run by {} of {}", count, counted(*twins, "twin")),
+        };
+        Row::of([moment(one.at_ns), one.node.clone(), format!("{}{others}", place(one))])
+    };
+    let title = "suspects: code that the nearest passing twin doesn't run";
+    blocks.extend(listed(title, "function", functions.iter().map(function).collect(), is_whole));
+    if functions.is_empty() && *twins > 0 && gaps.is_empty() {
+        blocks.push(Block::Text("the nearest passing twin runs all the code that this run does".to_owned()));
+    }
+    let line = |one: &Logged| Row::of([moment(one.at_ns), one.node.clone(), one_line(&one.line, LETTERS_MOST)]);
+    blocks.extend(listed("suspects: lines that no passing twin logs", "line", logged.iter().map(line).collect(), is_whole));
+    for Call { at_ns, node, synced, stack, .. } in calls {
+        blocks.push(Block::Heading(match synced {
+            Some(file) => format!("{node} last syncs {file} at {}, from", moment(*at_ns)),
+            None => format!("{node} sends the last answer before the violation at {}, from", moment(*at_ns)),
+        }));
+        blocks.push(Block::Code(stack.iter().take(if is_whole { usize::MAX } else { SHOWN_MOST }).cloned().collect()));
+    }
+    blocks.extend(gaps.iter().map(|gap| Block::Text(format!("note: {gap}"))));
+    blocks
+}
+
+fn listed(title: &str, heading: &'static str, mut rows: Vec<Row>, is_whole: bool) -> Vec<Block> {
+    if rows.is_empty() {
+        return Vec::new();
+    }
+    let columns = [Column::Short("time"), Column::Short("node"), Column::Quote(heading)];
+    let further = rows.split_off(rows.len().min(SHOWN_MOST));
+    let more = format!("{} more", further.len());
+    let rest = match further.len() {
+        0 => None,
+        _ if is_whole => Some(Block::Folded(more, vec![Block::table(&columns, further)])),
+        _ => Some(Block::Text(format!("and {more} on the run's page"))),
+    };
+    [Block::Heading(title.to_owned()), Block::table(&columns, rows)].into_iter().chain(rest).collect()
+}
+
+/// Such as `mvcc.(*store).restore (kvstore.go:380, 381)`.
+fn place(Function { name, file, places, .. }: &Function) -> String {
+    let more = if places.len() > PLACES_MOST { ", …" } else { "" };
+    let separator = if places.first().is_some_and(|place| place.starts_with("0x")) { '+' } else { ':' };
+    let place = format!("{file}{separator}{}{more}", places[..places.len().min(PLACES_MOST)].join(", "));
+    if name.is_empty() { place } else { format!("{name} ({place})") }
+}

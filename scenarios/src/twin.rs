@@ -1,0 +1,146 @@
+//! Leads from a shrunk failure of programs to their code, by comparing its run with passing twins.
+//!
+//! A twin lacks one fault or request, or has one fault later. Until then it is the same run. What only the failing run executes or
+//! logs is a suspect, and no proof: a missing check is in code that both run.
+
+mod steps;
+mod suspects;
+mod traced;
+
+pub use steps::Step;
+pub use suspects::{Call, Function, Logged};
+
+use crate::error::ScenarioError;
+use crate::sandbox::Budget;
+use crate::shrink::{Answer, Outcome, Pace, Shrunk};
+use crate::store::{StoredRun, read_json, write_file};
+use crate::trunk::Trunks;
+use serde::{Deserialize, Serialize};
+use sim::plan::Plan;
+use sim::stack::Stack;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
+use std::time::Duration;
+use steps::Edit;
+use traced::{Traced, Tracer};
+
+/// Format version of a [`Comparison`] in its file.
+const VERSION: u32 = 1;
+const FILE: &str = "twin.json";
+/// The delays that are tried for the decisive fault.
+const DELAYS_NS: [u64; 4] = [1_000_000, 20_000_000, 200_000_000, 2_000_000_000];
+/// The number of last steps that are taken away, one at a time.
+const STEPS_MOST: usize = 4;
+
+/// What a failing run has, and its passing twins lack.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub struct Comparison {
+    /// The version of its format.
+    pub v: u32,
+    /// The violated law.
+    pub invariant: String,
+    /// The last step without which the law holds.
+    pub decisive: Option<Step>,
+    /// The shortest delay that was tried and makes that fault harmless.
+    pub harmless_after_ns: Option<u64>,
+    /// The longest delay that was tried and doesn't.
+    pub harmful_after_ns: Option<u64>,
+    /// The number of passing twins that were compared.
+    pub twins: usize,
+    /// The functions with lines that the nearest twin doesn't execute, the likeliest first.
+    pub functions: Vec<Function>,
+    /// The kinds of line that no twin logs, the earliest first.
+    pub logged: Vec<Logged>,
+    /// The last syncs before the decisive step, and the answer that has shown the violation.
+    pub calls: Vec<Call>,
+    /// What couldn't be found out, and why.
+    pub gaps: Vec<String>,
+}
+
+/// Compares the run of `shrunk` with its twins. `None` unless it has programs under a steady load, or if `stop` is set.
+pub fn compare(
+    shrunk: &Shrunk,
+    stack: &Arc<dyn Stack>,
+    (budget, time_limit): (Budget, Option<Duration>),
+    stop: &AtomicBool,
+) -> Option<Comparison> {
+    let Shrunk { plan, broken, verdict, .. } = shrunk;
+    if !plan.is_programs() || crate::aims::are_set(plan) {
+        return None;
+    }
+    let trunks = Trunks::new(1);
+    let pace = Pace::new(budget, time_limit, stop).branching(&trunks);
+    let tracer = Tracer { stack, law: &broken.invariant, budget, pace };
+    let mut found = Comparison { v: VERSION, invariant: broken.invariant.clone(), ..Comparison::default() };
+    let failing = tracer.failing(plan, &shrunk.report.digest, &mut found.gaps)?;
+    let edits = steps::last(plan, &failing.events, broken.at_ns, STEPS_MOST);
+    let mut twins = Vec::new();
+    for edit in &edits {
+        let twin = tracer.twin(&edit.without(plan), &failing);
+        if twin.is_some() && found.decisive.is_none() {
+            found.decisive = Some(edit.step.clone());
+            let holds = |plan: &Plan| Answer::to(broken, *verdict).outcome(plan, stack, pace).map(|it| it == Outcome::Holds);
+            twins.extend(later(plan, edit, holds, &mut found).and_then(|later| tracer.twin(&later, &failing)));
+        }
+        twins.extend(twin);
+    }
+    found.add_suspects(shrunk, &failing, &twins);
+    if twins.is_empty() {
+        found.gaps.push(match edits.len() {
+            _ if pace.is_over() => "time was up before a passing twin was found".to_owned(),
+            0 => "it has no passing twin, since it fails without any fault or request".to_owned(),
+            count => format!("it has no passing twin: none of its last {count} steps can be left out to make the law hold"),
+        });
+    }
+    Some(found)
+}
+
+/// The plan in which the fault of `edit` comes late enough to be harmless.
+fn later(plan: &Plan, edit: &Edit, holds: impl Fn(&Plan) -> Option<bool>, found: &mut Comparison) -> Option<Plan> {
+    for delay_ns in DELAYS_NS {
+        let later = edit.delayed(plan, delay_ns)?;
+        if holds(&later)? {
+            found.harmless_after_ns = Some(delay_ns);
+            return Some(later);
+        }
+        found.harmful_after_ns = Some(delay_ns);
+    }
+    None
+}
+
+impl Comparison {
+    /// The nearest of the `twins` comes first.
+    fn add_suspects(&mut self, shrunk: &Shrunk, failing: &Traced, twins: &[Traced]) {
+        let plan = &shrunk.plan;
+        self.twins = twins.len();
+        self.functions = suspects::functions(plan, failing, twins);
+        self.logged = suspects::logged(plan, failing, twins);
+        self.calls = suspects::calls(plan, failing, self.decisive.as_ref(), shrunk.broken.at_ns);
+        let unnamed = self.functions.iter().find(|function| function.name.is_empty());
+        self.gaps.extend(unnamed.map(|function| {
+            format!("`{}` lacks symbols, so some of its places are addresses, as `addr2line` takes them", function.file)
+        }));
+    }
+}
+
+impl StoredRun {
+    /// Reads the comparison with its twins, if there is one.
+    ///
+    /// # Errors
+    /// If the file is invalid or of another version.
+    pub fn comparison(&self) -> Result<Option<Comparison>, ScenarioError> {
+        let path = self.folder.join(FILE);
+        path.exists().then(|| read_json(&path, VERSION, "shrink the run again")).transpose()
+    }
+
+    /// Stores a comparison with the run.
+    ///
+    /// # Errors
+    /// If it can't be written.
+    pub fn keep_comparison(&self, comparison: &Comparison) -> Result<(), ScenarioError> {
+        let text = serde_json::to_string_pretty(comparison).expect("a comparison is JSON");
+        write_file(&self.folder.join(FILE), (text + "\n").as_bytes())
+    }
+}
