@@ -274,12 +274,10 @@ pub fn shrink(
         let (store, observers) = (options.store.as_ref(), vec![Box::new(failed.clone()) as _]);
         trunks.run(&smallest, stack, Options { store, observers, ..Options::default() })?
     };
-    let of_law = report.broken().into_iter().filter(|one| one.invariant == broken.invariant);
-    let found = of_law.min_by_key(|one| (one.fingerprint != broken.fingerprint, !LOSSES.contains(&one.shape.as_str())));
     let after = Size::of(&smallest);
     Ok(Shrunk {
         plan: smallest,
-        broken: found.unwrap_or(broken),
+        broken: clearest(&report, broken),
         verdict,
         report,
         before,
@@ -291,6 +289,13 @@ pub fn shrink(
         answers,
         failed,
     })
+}
+
+/// The violation of `report` that is most like the `first`: one in the same words, or else a loss.
+fn clearest(report: &RunReport, first: Broken) -> Broken {
+    let of_law = report.broken().into_iter().filter(|one| one.invariant == first.invariant);
+    let rank = |one: &Broken| (one.fingerprint != first.fingerprint, !LOSSES.contains(&one.shape.as_str()));
+    of_law.min_by_key(rank).unwrap_or(first)
 }
 
 /// A plan with the same violation whose runs are much cheaper, if there is one, and the number of plans that were tried. A cluster
@@ -351,7 +356,8 @@ fn begin_with_ends(
     }
     // The damage names the faults of `plan`.
     let kept = |index: &usize| short.faults.iter().position(|fault| fault.name == plan.faults[*index].name);
-    let damage = damage.map(|damage| Damage { faults: damage.faults.iter().filter_map(kept).collect(), ..*damage });
+    let damage =
+        damage.map(|damage| Damage { faults: damage.faults.iter().filter_map(kept).collect(), ..*damage });
     let (shorter, more) = early::shortest(&short, broken, damage.as_ref(), answer, stack, pace);
     (shorter.or(Some(short)), runs + more)
 }

@@ -81,8 +81,11 @@ pub fn compare(
         let twin = tracer.twin(&edit.without(plan), &failing);
         if twin.is_some() && found.decisive.is_none() {
             found.decisive = Some(edit.step.clone());
-            let holds = |plan: &Plan| Answer::to(broken, *verdict).outcome(plan, stack, pace).map(|it| it == Outcome::Holds);
-            twins.extend(later(plan, edit, holds, &mut found).and_then(|later| tracer.twin(&later, &failing)));
+            let holds = |plan: &Plan| {
+                Answer::to(broken, *verdict).outcome(plan, stack, pace).map(|it| it == Outcome::Holds)
+            };
+            twins
+                .extend(later(plan, edit, holds, &mut found).and_then(|later| tracer.twin(&later, &failing)));
         }
         twins.extend(twin);
     }
@@ -91,14 +94,21 @@ pub fn compare(
         found.gaps.push(match edits.len() {
             _ if pace.is_over() => "time was up before a passing twin was found".to_owned(),
             0 => "it has no passing twin, since it fails without any fault or request".to_owned(),
-            count => format!("it has no passing twin: none of its last {count} steps can be left out to make the law hold"),
+            count => format!(
+                "it has no passing twin: none of its last {count} steps can be left out to make the law hold"
+            ),
         });
     }
     Some(found)
 }
 
 /// The plan in which the fault of `edit` comes late enough to be harmless.
-fn later(plan: &Plan, edit: &Edit, holds: impl Fn(&Plan) -> Option<bool>, found: &mut Comparison) -> Option<Plan> {
+fn later(
+    plan: &Plan,
+    edit: &Edit,
+    holds: impl Fn(&Plan) -> Option<bool>,
+    found: &mut Comparison,
+) -> Option<Plan> {
     for delay_ns in DELAYS_NS {
         let later = edit.delayed(plan, delay_ns)?;
         if holds(&later)? {
@@ -120,7 +130,10 @@ impl Comparison {
         self.calls = suspects::calls(plan, failing, self.decisive.as_ref(), shrunk.broken.at_ns);
         let unnamed = self.functions.iter().find(|function| function.name.is_empty());
         self.gaps.extend(unnamed.map(|function| {
-            format!("`{}` lacks symbols, so some of its places are addresses, as `addr2line` takes them", function.file)
+            format!(
+                "`{}` lacks symbols, so some of its places are addresses, as `addr2line` takes them",
+                function.file
+            )
         }));
     }
 }

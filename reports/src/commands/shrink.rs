@@ -130,10 +130,17 @@ fn show_plan(program: &Program, shrunk: &Shrunk) {
 /// Prints `comparison`, and then stores it with its run.
 fn keep_and_show(program: &Program, comparison: &Comparison, run: Option<&StoredRun>) -> Result<()> {
     if program.json() {
-        println!("{}", json!({"v": 1, "type": "compared", "twin": comparison, "run": run.map(StoredRun::name)}));
+        println!(
+            "{}",
+            json!({"v": 1, "type": "compared", "twin": comparison, "run": run.map(StoredRun::name)})
+        );
     } else {
-        let step = comparison.decisive.iter().map(|step| format!("decisive step: at {}, {}", moment(step.at_ns), step.what));
-        let lines = step.map(|line| harmless(&line)).chain(analysis::lines(&twin::details(comparison, false)));
+        let step = comparison
+            .decisive
+            .iter()
+            .map(|step| format!("decisive step: at {}, {}", moment(step.at_ns), step.what));
+        let lines =
+            step.map(|line| harmless(&line)).chain(analysis::lines(&twin::details(comparison, false)));
         lines.for_each(|line| println!("  {line}"));
     }
     Ok(run.map_or(Ok(()), |run| run.keep_comparison(comparison))?)

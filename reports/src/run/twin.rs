@@ -55,14 +55,22 @@ pub(crate) fn details(comparison: &Comparison, is_whole: bool) -> Vec<Block> {
     if functions.is_empty() && *twins > 0 && gaps.is_empty() {
         blocks.push(Block::Text("the nearest passing twin runs all the code that this run does".to_owned()));
     }
-    let line = |one: &Logged| Row::of([moment(one.at_ns), one.node.clone(), one_line(&one.line, LETTERS_MOST)]);
-    blocks.extend(listed("suspects: lines that no passing twin logs", "line", logged.iter().map(line).collect(), is_whole));
+    let line =
+        |one: &Logged| Row::of([moment(one.at_ns), one.node.clone(), one_line(&one.line, LETTERS_MOST)]);
+    blocks.extend(listed(
+        "suspects: lines that no passing twin logs",
+        "line",
+        logged.iter().map(line).collect(),
+        is_whole,
+    ));
     for Call { at_ns, node, synced, stack, .. } in calls {
         blocks.push(Block::Heading(match synced {
             Some(file) => format!("{node} last syncs {file} at {}, from", moment(*at_ns)),
             None => format!("{node} sends the last answer before the violation at {}, from", moment(*at_ns)),
         }));
-        blocks.push(Block::Code(stack.iter().take(if is_whole { usize::MAX } else { SHOWN_MOST }).cloned().collect()));
+        blocks.push(Block::Code(
+            stack.iter().take(if is_whole { usize::MAX } else { SHOWN_MOST }).cloned().collect(),
+        ));
     }
     blocks.extend(gaps.iter().map(|gap| Block::Text(format!("note: {gap}"))));
     blocks

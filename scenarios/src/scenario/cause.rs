@@ -154,7 +154,9 @@ fn sequence(table: &Section<'_>, then: Option<Cause>, stack: &dyn Stack, worlds:
 
 /// Whether a built-in client has an operation called `word`. It reaches a mark of that name.
 fn is_operation(word: &str, stack: &dyn Stack) -> bool {
-    let of = |workload: &Workload| stack.choices(&[("workload.client".to_owned(), workload.name.to_owned())].into());
+    let of = |workload: &Workload| {
+        stack.choices(&[("workload.client".to_owned(), workload.name.to_owned())].into())
+    };
     Workload::all().flat_map(of).any(|choice| {
         matches!(choice, Choice::SomeOf { setting, words } if setting == "workload.operations" && words.iter().any(|own| own == word))
     })
@@ -180,7 +182,12 @@ fn check(table: &Section<'_>, name: &Spanned<String>, event: &Cause, stack: &dyn
             let problem = Diagnostic::new(span, "there is no mark to draw", label);
             table.log.push(problem.help("for an unmodified program, write `call = \"any\"`"));
         }
-        Cause::Mark(mark) if mark != ANY && !marks.is_empty() && !marks.contains(&mark.as_str()) && !is_operation(mark, stack) => {
+        Cause::Mark(mark)
+            if mark != ANY
+                && !marks.is_empty()
+                && !marks.contains(&mark.as_str())
+                && !is_operation(mark, stack) =>
+        {
             let of = format!("the stack `{}`", stack.name());
             table.log.push(unknown(span, "mark", mark, &of, marks.iter().copied()));
         }

@@ -58,5 +58,7 @@ fn cuts(plan: &Plan, starts_ns: &[u64]) -> Vec<u64> {
     let (from_ns, to_ns) = (plan.disk.warm_ns, plan.duration_ns);
     let parts = (1..PARTS).map(|part| from_ns + to_ns.saturating_sub(from_ns) / PARTS * part);
     let all = starts_ns.iter().copied().chain(parts).map(|at_ns| at_ns / MILLISECOND * MILLISECOND);
-    Vec::from_iter(std::collections::BTreeSet::from_iter(all.filter(|at_ns| (from_ns + 1..to_ns).contains(at_ns))))
+    Vec::from_iter(std::collections::BTreeSet::from_iter(
+        all.filter(|at_ns| (from_ns + 1..to_ns).contains(at_ns)),
+    ))
 }

@@ -208,7 +208,8 @@ impl<'a> Tester<'a> {
         let (answer, stack, pace, tried) = (&self.answer, self.stack, self.pace, &self.tried);
         let (control, uncontrolled) = (&self.control, self.uncontrolled);
         let explains = |plan: &Plan| {
-            answer.outcome(plan, stack, pace) == Some(Outcome::Same) && (uncontrolled == Some(plan.nodes.len()) || control.passes(plan, stack, pace))
+            answer.outcome(plan, stack, pace) == Some(Outcome::Same)
+                && (uncontrolled == Some(plan.nodes.len()) || control.passes(plan, stack, pace))
         };
         let answers: Vec<(bool, bool)> = std::thread::scope(|scope| {
             let asked: Vec<_> = plans

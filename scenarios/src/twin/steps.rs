@@ -41,7 +41,8 @@ pub(super) fn last(plan: &Plan, events: &[Event], until_ns: u64, count: usize) -
         let Fact::FaultStart { fault, nodes } = &event.fact else { return None };
         let names = nodes.iter().filter_map(|node| Some(plan.nodes.get(node.0 as usize)?.name.clone()));
         let (index, nodes) = (*fault as usize, names.collect());
-        let step = Step { at_ns: event.at_ns, what: describe::fault_in(plan, plan.faults.get(index)?), nodes };
+        let step =
+            Step { at_ns: event.at_ns, what: describe::fault_in(plan, plan.faults.get(index)?), nodes };
         Some(Edit { step, place: Place::Fault(index) })
     };
     let requests = requests(plan).map(|request| Edit {
@@ -56,7 +57,9 @@ pub(super) fn last(plan: &Plan, events: &[Event], until_ns: u64, count: usize) -
     for Edit { step, .. } in all.iter_mut().filter(|edit| matches!(edit.place, Place::Request(_))) {
         let times = step.at_ns..next_ns.min(until_ns + 1).min(step.at_ns + REQUEST_NS);
         let own = events.iter().filter(|event| times.contains(&event.at_ns));
-        let parts = Vec::from_iter(own.take_while(|event| event.fact != Fact::Healed {}).filter_map(sent).take(PARTS_MOST));
+        let parts = Vec::from_iter(
+            own.take_while(|event| event.fact != Fact::Healed {}).filter_map(sent).take(PARTS_MOST),
+        );
         if !parts.is_empty() {
             step.what = format!("{} ({})", step.what, parts.join("; "));
         }
@@ -74,9 +77,10 @@ impl Edit {
     /// `plan` without it.
     pub(super) fn without(&self, plan: &Plan) -> Plan {
         match self.place {
-            Place::Request(id) => {
-                with_operations(plan, &Vec::from_iter(requests(plan).map(|one| one.id).filter(|one| *one != id)))
-            }
+            Place::Request(id) => with_operations(
+                plan,
+                &Vec::from_iter(requests(plan).map(|one| one.id).filter(|one| *one != id)),
+            ),
             Place::Fault(index) => {
                 let mut plan = plan.clone();
                 let fault = &mut plan.faults[index];
@@ -102,6 +106,9 @@ impl Edit {
             return Some(later);
         }
         // The longer run must have no further requests.
-        Some(with_duration(&with_operations(&later, &Vec::from_iter(requests(plan).map(|one| one.id))), end_ns))
+        Some(with_duration(
+            &with_operations(&later, &Vec::from_iter(requests(plan).map(|one| one.id))),
+            end_ns,
+        ))
     }
 }

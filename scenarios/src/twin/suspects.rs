@@ -77,7 +77,8 @@ fn line_of(hit: &Hit) -> (&str, u32, u64) {
 
 /// The time of the first event in which two runs differ. Faults have other numbers in another plan.
 fn parting_ns(one: &Traced, other: &Traced) -> u64 {
-    let [own, others] = [one, other].map(|run| run.events.iter().filter(|event| event.node != sim::history::WORLD));
+    let [own, others] =
+        [one, other].map(|run| run.events.iter().filter(|event| event.node != sim::history::WORLD));
     let same = own.zip(others).take_while(|(one, other)| one == other);
     same.last().map_or(0, |(event, _)| event.at_ns)
 }
@@ -85,8 +86,10 @@ fn parting_ns(one: &Traced, other: &Traced) -> u64 {
 /// A line that more twins lack needs more of the failure's steps together. Among equals, the program's own and earlier ones are
 /// likelier to be a cause than an effect.
 pub(super) fn functions(plan: &Plan, failing: &Traced, twins: &[Traced]) -> Vec<Function> {
-    let executed = Vec::from_iter(twins.iter().map(|twin| BTreeSet::from_iter(twin.trace.hits.iter().map(line_of))));
-    let Some((nearest, from_ns)) = executed.first().zip(twins.first().map(|twin| parting_ns(failing, twin))) else {
+    let executed =
+        Vec::from_iter(twins.iter().map(|twin| BTreeSet::from_iter(twin.trace.hits.iter().map(line_of))));
+    let Some((nearest, from_ns)) = executed.first().zip(twins.first().map(|twin| parting_ns(failing, twin)))
+    else {
         return Vec::new();
     };
     let mut seen = BTreeSet::new();
@@ -100,10 +103,21 @@ pub(super) fn functions(plan: &Plan, failing: &Traced, twins: &[Traced]) -> Vec<
         let index = *indexes.entry((&frame.function, &frame.file)).or_insert(all.len());
         if index == all.len() {
             let [name, file] = [&frame.function, &frame.file].map(|path| short(path));
-            all.push(Function { name, file, places: Vec::new(), at_ns: *at_ns, node: self::name(plan, *node), lacking });
+            all.push(Function {
+                name,
+                file,
+                places: Vec::new(),
+                at_ns: *at_ns,
+                node: self::name(plan, *node),
+                lacking,
+            });
         }
         if all[index].lacking == lacking {
-            all[index].places.push(if frame.line > 0 { frame.line.to_string() } else { format!("{:#x}", frame.offset) });
+            all[index].places.push(if frame.line > 0 {
+                frame.line.to_string()
+            } else {
+                format!("{:#x}", frame.offset)
+            });
         }
     }
     all.truncate(FUNCTIONS_MOST);
@@ -126,7 +140,8 @@ fn logs(plan: &Plan, run: &Traced) -> Vec<(NodeIndex, Repeated)> {
 }
 
 pub(super) fn logged(plan: &Plan, failing: &Traced, twins: &[Traced]) -> Vec<Logged> {
-    let mut known = BTreeSet::from_iter(twins.iter().flat_map(|twin| logs(plan, twin)).map(|(_, line)| line.pattern));
+    let mut known =
+        BTreeSet::from_iter(twins.iter().flat_map(|twin| logs(plan, twin)).map(|(_, line)| line.pattern));
     let mut own = if twins.is_empty() { Vec::new() } else { logs(plan, failing) };
     own.sort_by_key(|(_, line)| line.first_ns);
     own.retain(|(_, line)| known.insert(line.pattern.clone()));
@@ -147,8 +162,10 @@ pub(super) fn calls(plan: &Plan, failing: &Traced, decisive: Option<&Step>, show
         decisive.is_some_and(|step| stack.at_ns <= step.at_ns && step.nodes.contains(&name(plan, stack.node)))
     };
     let mut files = BTreeSet::new();
-    let syncs = latest().filter(is_hit).filter(|stack| stack.synced.as_ref().is_some_and(|file| files.insert(file)));
-    let is_last = |stack: &&Stack| stack.synced.is_none() && (stack.at_ns..stack.at_ns + ANSWER_NS).contains(&shown_ns);
+    let syncs =
+        latest().filter(is_hit).filter(|stack| stack.synced.as_ref().is_some_and(|file| files.insert(file)));
+    let is_last =
+        |stack: &&Stack| stack.synced.is_none() && (stack.at_ns..stack.at_ns + ANSWER_NS).contains(&shown_ns);
     let call = |stack: &Stack| {
         let words = |frame: &sim::fault::stalls::Frame| {
             let mut frame = frame.clone();
@@ -156,7 +173,12 @@ pub(super) fn calls(plan: &Plan, failing: &Traced, decisive: Option<&Step>, show
             frame.to_string()
         };
         let Stack { at_ns, node, synced, frames } = stack;
-        Call { at_ns: *at_ns, node: name(plan, *node), synced: synced.clone(), stack: frames.iter().map(words).collect() }
+        Call {
+            at_ns: *at_ns,
+            node: name(plan, *node),
+            synced: synced.clone(),
+            stack: frames.iter().map(words).collect(),
+        }
     };
     syncs.take(SYNCS_MOST).chain(latest().find(is_last)).map(call).collect()
 }

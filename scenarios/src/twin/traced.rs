@@ -45,9 +45,12 @@ pub(super) struct Tracer<'a> {
 impl Tracer<'_> {
     /// The run of `plan`, whose history has this `digest`. If traps change its verdict, it is the run without them.
     pub(super) fn failing(&self, plan: &Plan, digest: &str, gaps: &mut Vec<String>) -> Option<Traced> {
-        let steps_ns = plan.faults.iter().map(|fault| fault.start_ns).chain(requests(plan).map(|one| one.at_ns));
-        let clients = plan.nodes.iter().enumerate().filter(|(_, node)| node.is_client()).map(|(index, _)| index);
-        let tracing = Tracing { stacks_from_ns: steps_ns.min(), clients: clients.collect(), ..Tracing::default() };
+        let steps_ns =
+            plan.faults.iter().map(|fault| fault.start_ns).chain(requests(plan).map(|one| one.at_ns));
+        let clients =
+            plan.nodes.iter().enumerate().filter(|(_, node)| node.is_client()).map(|(index, _)| index);
+        let tracing =
+            Tracing { stacks_from_ns: steps_ns.min(), clients: clients.collect(), ..Tracing::default() };
         if let Some((report, traced)) = self.run(plan, tracing).filter(|(report, _)| self.breaks(report)) {
             gaps.extend(traced.trace.gaps.iter().cloned());
             if report.digest != digest {
@@ -78,7 +81,8 @@ impl Tracer<'_> {
         let laws = Watching::new(plan, Vec::new(), stop.clone());
         let limits = Limits { stop: Some(stop.clone()), polls: Some(self.budget.polls), ..Limits::default() };
         let observers: Vec<Box<dyn Observer>> = vec![Box::new(laws.clone()), Box::new(kept.clone())];
-        let run = || world::run_prepared(plan, self.stack.clone(), observers, limits, Box::new(|| tracing.begin()));
+        let run =
+            || world::run_prepared(plan, self.stack.clone(), observers, limits, Box::new(|| tracing.begin()));
         let pace = self.pace;
         (!pace.is_over()).then_some(())?;
         let (outcome, cut) = sandbox::within(self.budget, &stop, &|| pace.is_over(), run);
