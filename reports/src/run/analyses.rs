@@ -4,7 +4,7 @@ use super::analysis::{Analysis, Subject};
 use super::happened::Happened;
 use super::past::PastRun;
 use super::{
-    calls, cause, clues, damage, exits, likely, lost, messages, software, stalls, system, troubles,
+    calls, cause, clues, damage, exits, likely, lost, messages, software, stalls, system, troubles, twin,
     unmodelled, unsynced,
 };
 
@@ -14,6 +14,7 @@ const ALL: &[fn(&Subject<'_>) -> Analysis] = &[
     messages::analysis,
     exits::analysis,
     damage::analysis,
+    twin::analysis,
     cause::poisoned,
     unmodelled::analysis,
     troubles::ignored,
