@@ -1,6 +1,6 @@
 //! Errors of a run: limits of hogwash, defects of the host, faults without a target, and tests that ran nothing. What follows one is no verdict.
 
-use crate::formation::Formation;
+use crate::formation::{Formation, StandIns};
 use crate::names::Names;
 use crate::test_runners::Summaries;
 use crate::tolerances::LOG_LAST_NS;
@@ -23,6 +23,7 @@ pub(crate) fn failed_command(fact: &Fact) -> Option<&str> {
 pub(crate) struct RunErrors {
     names: Names,
     formation: Formation,
+    stand_ins: StandIns,
     roles: Vec<String>,
     /// The roles whose leader a fault of the scenario needs.
     targets: Vec<String>,
@@ -48,6 +49,7 @@ impl RunErrors {
         Self {
             names: Names::of(plan),
             formation: Formation::new(plan),
+            stand_ins: StandIns::new(plan),
             roles: plan.nodes.iter().map(|node| node.role.clone()).collect(),
             targets: told.flat_map(|fault| plan.leaders_needed(fault)).collect(),
             led: BTreeSet::new(),
@@ -67,6 +69,11 @@ impl RunErrors {
     pub(crate) fn observe(&mut self, event: &Event) {
         if let Some(reason) = self.formation.error(event, &self.names).or_else(|| self.error(event)) {
             self.first.get_or_insert((event.at_ns, reason));
+        }
+        if let Some(error) = self.stand_ins.error(event, &self.names)
+            && self.first.as_ref().is_none_or(|(first_ns, _)| error.0 < *first_ns)
+        {
+            self.first = Some(error);
         }
         if let Some(text) = failed_command(&event.fact).filter(|_| !self.is_disturbed) {
             self.failed_command.get_or_insert(format!("{}: {text}", self.names.name(event.node)));

@@ -31,6 +31,9 @@ pub struct Common {
     /// Fetch the container images that aren't on this host from their registries
     #[arg(long, global = true, help_heading = "Images")]
     pub pull: bool,
+    /// Test a cluster on the host's release of its product, even if its image names another
+    #[arg(long, global = true, help_heading = "Images")]
+    pub host_version: bool,
     /// The CPU time that one run may use, with its programs [default: 10min; none for `run` and `replay`]
     #[arg(long, global = true, value_name = "DURATION", value_parser = cpu_limit, help_heading = "Limits")]
     pub cpu_limit: Option<Duration>,

@@ -26,6 +26,10 @@ impl Program {
 
     /// The command that runs this program, for lines to copy.
     pub(crate) fn call(&self) -> String {
+        Self::bare_call() + if self.common.host_version { " --host-version" } else { "" }
+    }
+
+    fn bare_call() -> String {
         let path = std::env::current_exe().and_then(|path| path.canonicalize()).unwrap_or_default();
         let here = std::env::current_dir().and_then(|folder| folder.canonicalize()).unwrap_or_default();
         let search = std::env::var_os("PATH").unwrap_or_default();
@@ -41,7 +45,7 @@ impl Program {
             return format!("next: add `{flags}` to the command that checks the recording");
         }
         words.insert(words.iter().position(|word| word == "--").unwrap_or(words.len()), flags.to_owned());
-        format!("next: add `{flags}`: {} {}", self.call(), words.join(" "))
+        format!("next: add `{flags}`: {} {}", Self::bare_call(), words.join(" "))
     }
 
     /// Number of parallel runs: as given, otherwise one per core.
@@ -114,6 +118,7 @@ fn workspace(path: &Path) -> Option<(&Path, &Path)> {
 pub(crate) fn exit(error: &anyhow::Error) -> Exit {
     #[cfg(not(live))]
     if error.is::<scenarios::sandbox::Cut>()
+        || error.is::<programs::OtherRelease>()
         || matches!(error.downcast_ref(), Some(scenarios::shrink::ShrinkError::CutOff(_)))
     {
         return Exit::NothingRan;

@@ -3,6 +3,7 @@
 mod change;
 mod deal;
 mod prey;
+pub mod rolling;
 pub(crate) mod stalls;
 
 use crate::diagnostics::{nearest, one_of};

@@ -174,6 +174,8 @@ pub fn is_image_path(image: &str) -> bool {
 
 /// Key of the cluster that a role's nodes are members of, without the role's name.
 pub const CLUSTER: &str = "cluster";
+/// The key of a role with the fixed IPv4 addresses of its node.
+pub const ADDRESS: &str = "address";
 
 /// The roles in a `list` such as `kafka1, kafka2`.
 pub fn listed_roles(list: &str) -> impl Iterator<Item = &str> {

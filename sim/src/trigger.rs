@@ -3,6 +3,7 @@
 pub(crate) mod call;
 pub(crate) mod member;
 pub mod message;
+pub mod turns;
 
 use crate::duration_text;
 use call::Call;
@@ -162,7 +163,7 @@ impl Trigger {
                 node_of(&load.role),
                 duration_text::readable(load.lasts_ns)
             ),
-            Cause::Mark(mark) if message::is_step(mark) => mark.clone(),
+            Cause::Mark(mark) if message::is_step(mark) || turns::number(mark).is_some() => mark.clone(),
             Cause::Mark(mark) => format!("the program reaches \"{mark}\""),
             Cause::Fact(word) => format!("`{word}` is recorded"),
             Cause::Call(Call { name, role, file, returned }) => {

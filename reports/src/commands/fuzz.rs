@@ -38,7 +38,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     let selection = select(program, arguments)?;
     let started = started(arguments, &selection)?;
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;
-    show_software(program, &batch);
+    show_software(program, &batch)?;
     if let Some(url) = &arguments.publish {
         remote::fetch(url, &program.common.store)?;
     }
@@ -92,7 +92,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
 }
 
 /// Says what the systems of the batch are taken for, and which versions of known products they run. Drawn limits are in each run's own summary.
-fn show_software(program: &Program, batch: &Batch) {
+fn show_software(program: &Program, batch: &Batch) -> Result<()> {
     let stack = program.stack.as_ref();
     for Target { scenario, variant } in &batch.targets {
         let Ok(mut plan) = planner::plan(scenario, stack, variant.as_deref(), 0, &batch.overrides) else {
@@ -102,6 +102,7 @@ fn show_software(program: &Program, batch: &Batch) {
             scenario.settings.contains_key(name) || batch.overrides.iter().any(|(key, _)| key == name)
         };
         plan.settings.retain(|name, _| !name.ends_with(".limits") || is_given(name));
+        software::check_release(program, &plan)?;
         let all = programs::software(&plan, stack);
         let lines =
             [crate::run::system::of(&plan), software::of(&all)].map(|it| conclusion::summary(&it)).concat();
@@ -119,6 +120,7 @@ fn show_software(program: &Program, batch: &Batch) {
             println!("{}", harmless(&format!("{} runs:\n{}", scenario.name, lines.join("\n"))));
         }
     }
+    Ok(())
 }
 
 fn select(program: &Program, arguments: &FuzzArgs) -> Result<Selection> {

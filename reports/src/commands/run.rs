@@ -51,6 +51,7 @@ pub(crate) fn run(program: &Program, arguments: &RunArgs) -> Result<Exit> {
         return Ok(exit);
     }
     let plan = planner::plan(&scenario, program.stack.as_ref(), variant, arguments.seed, &overrides)?;
+    crate::run::software::check_release(program, &plan)?;
     let until = if arguments.until_broken { Until::AnyBroken } else { Until::Ended };
     let run = |plan: &Plan| Watched::run(program, plan, arguments.check_determinism, until, Some(&stop));
     let mut watched = run(&plan)?;

@@ -135,6 +135,9 @@ pub struct SurviveArgs {
     /// When workloads of manifests get stand-ins.
     #[arg(skip)]
     pub stand_ins: import::StandIns,
+    /// Whether the change of a cluster or a pipeline is rehearsed.
+    #[arg(skip)]
+    pub rolls_members: bool,
     /// The seed of all randomness
     #[arg(long, default_value_t = 0)]
     pub seed: u64,
@@ -178,6 +181,9 @@ pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit
     let arguments = &SurviveArgs { only: only.unwrap_or(given), ..arguments.found(program)? };
     let before = arguments.baseline.as_deref().map(read_baseline).transpose()?;
     if let Some(from) = &arguments.from {
+        if change::members::is_for(program, arguments) {
+            return change::members::rehearse(program, arguments, from, before);
+        }
         return change::rehearse(program, arguments, from, before);
     }
     let described = described(program, arguments)?;
@@ -186,6 +192,7 @@ pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit
     if arguments.list {
         return list::list(program, arguments, described);
     }
+    crate::run::software::check_release(program, plan)?;
     make_folders(&files_of(arguments))?;
     run(program, arguments, described, before.as_deref())
 }

@@ -1,12 +1,20 @@
 //! Says which version of each known product ran, and which options hogwash added.
 
 use super::analysis::{Analysis, Subject, Topic};
+use crate::program::Program;
 use programs::Software;
 use serde_json::{Value, json};
+use sim::plan::Plan;
 
 /// Only for a run that has just been made: the host may have had other versions for a stored one.
 pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     of(&run.stack.map(|stack| programs::software(run.plan, stack)).unwrap_or_default())
+}
+
+/// Refuses `plan` if the host would run another release of its cluster than it names, unless the user accepts that.
+pub(crate) fn check_release(program: &Program, plan: &Plan) -> anyhow::Result<()> {
+    let other = (!program.common.host_version).then(|| programs::other_release(plan, program.stack.as_ref()));
+    other.flatten().map_or(Ok(()), |other| Err(other.into()))
 }
 
 /// Roles that run the same share their lines.

@@ -398,6 +398,10 @@ kinds! {
             "The new version's own smoke test is sent during and after the rollout.";
         RolloutUnderLoad "under-load" [Rollouts] V0_9
             "Several clients send requests during the rollout.";
+        MemberAway "away:WHEN" [Rollouts] V0_11
+            "A member of a cluster is away in the middle of the rollout, or after it.";
+        MemberBack "back:MEMBER" [Rollouts] V0_11
+            "A member of a cluster gets its old version again.";
         VersionsRace "race:SERVICE" [Rollouts, Races] V0_9
             "An old and a new replica get the same write at once.";
         MigrationKilled "killed:SERVICE:COMMIT" [Rollouts, Crashes, Startup] V0_8

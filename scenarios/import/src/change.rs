@@ -12,6 +12,7 @@ mod differences;
 mod dump;
 pub(crate) mod git;
 mod libraries;
+mod members;
 mod merge;
 mod platform;
 mod revision;
@@ -24,6 +25,7 @@ pub use builds::{ChangedFile, Compiled};
 pub use contents::{Line, differing, sources};
 pub use declared::Declared;
 pub use diff::Diff;
+pub use members::Members;
 pub use merge::{with_own_secrets, with_users_of};
 pub use revision::{Checkout, is_revision};
 

@@ -285,6 +285,11 @@ impl Tested {
         self.group.nodes() > 1
     }
 
+    /// Whether it is more than a store that an application might have beside it.
+    pub(super) fn is_cluster(&self) -> bool {
+        self.has_replicas() || self.group.product().forms_clusters()
+    }
+
     fn start_seconds(&self) -> u64 {
         self.others
             .iter()

@@ -127,6 +127,8 @@ pub(super) struct Rules {
     /// Whether an init process passes signals on to its program.
     pub(super) has_init: bool,
     pub(super) networks: Vec<String>,
+    /// Its fixed addresses in those.
+    pub(super) addresses: Vec<String>,
     pub(super) tmpfs: Vec<String>,
     pub(super) mounts: Vec<Mount>,
     pub(super) has_read_only_root: bool,

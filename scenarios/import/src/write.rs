@@ -16,7 +16,7 @@ const FILLED: [&str; 4] = ["run", "entrypoint", "setup", "texts"];
 /// Keys for what the objects of a cluster say themselves.
 const OF_DOCKER: [&str; 4] = ["container", "restart", "ready", "aliases"];
 /// Keys with names and paths, which are needed before secrets are filled in.
-const NAMES: &str = "cluster hostname image digest product volumes files folder folders aliases after networks tmpfs shared restart filesystem memory domains \
+const NAMES: &str = "address cluster hostname image digest product volumes files folder folders aliases after networks tmpfs shared restart filesystem memory domains \
     read-only writable stop-signal stand-in answers client target replicas absent caches description rules";
 
 /// The scenario file for a place in `folder`.
@@ -185,6 +185,7 @@ fn rules(service: &Service, around: &Around<'_>) -> Vec<(&'static str, String)> 
         ("stop-grace", rules.stop_grace.map(duration)),
         ("init", rules.has_init.then(|| "true".to_owned())),
         ("networks", list(&rules.networks).filter(|_| rules.networks != ["default"])),
+        (sim::stack::ADDRESS, list(&rules.addresses)),
         ("tmpfs", list(&rules.tmpfs)),
         ("shared", list(&shared)),
         ("read-only", paths(service.read_only())),

@@ -8,6 +8,7 @@ use crate::scenario::{Change, FaultSpec, When};
 use crate::target::draw_duration;
 use sim::description::runs_once;
 use sim::fault::{Fault, GracefulStop, Inject, On};
+use sim::plan::NodePlan;
 use sim::rng::Stream;
 use sim::stack::{FILES, IMAGE};
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,23 +31,39 @@ pub(super) fn add_settings(name: &str, change: &Change, settings: &mut Settings)
     }
 }
 
-/// The stops of `fault`, evenly spread. A role comes after those that it waits for.
+pub(super) fn key<'a>(settings: &'a Settings, role: &str, key: &str) -> &'a str {
+    settings.get(&format!("{role}.{key}")).map_or("", String::as_str)
+}
+
+pub(super) fn ends(settings: &Settings, role: &str) -> bool {
+    runs_once(|name| key(settings, role, name))
+}
+
+/// Those of `all` whose role `is_changed`. A role comes after those that it waits for.
+pub(super) fn in_order<'a>(
+    all: &'a [NodePlan],
+    settings: &Settings,
+    is_changed: impl Fn(&str) -> bool,
+) -> Vec<&'a NodePlan> {
+    let depth = |role: &str| {
+        let awaited = |roles: &BTreeSet<&str>| {
+            BTreeSet::from_iter(roles.iter().flat_map(|role| key(settings, role, "after").split_whitespace()))
+        };
+        let levels = std::iter::successors(Some(awaited(&[role].into())), |roles| Some(awaited(roles)));
+        levels.take_while(|roles| !roles.is_empty()).take(all.len()).count()
+    };
+    let mut nodes = Vec::from_iter(all.iter().filter(|node| is_changed(&node.role)));
+    nodes.sort_by_cached_key(|node| (depth(&node.role), !ends(settings, &node.role)));
+    nodes
+}
+
+/// The stops of `fault`, evenly spread.
 pub(super) fn draw(fault: &FaultSpec, change: &Change, from: &Draw<'_>) -> Vec<Fault> {
     let When::At(at_ns) = &fault.when else { return Vec::new() };
     let drawn = |what: &str, range| {
         draw_duration(range, &mut Stream::named(from.seed, &format!("faults/{}/{what}", fault.name)))
     };
-    let key = |role: &str, key: &str| from.settings.get(&format!("{role}.{key}")).map_or("", String::as_str);
-    let ends = |role: &str| runs_once(|name| key(role, name));
-    let depth = |role: &str| {
-        let awaited = |roles: &BTreeSet<&str>| {
-            BTreeSet::from_iter(roles.iter().flat_map(|role| key(role, "after").split_whitespace()))
-        };
-        let levels = std::iter::successors(Some(awaited(&[role].into())), |roles| Some(awaited(roles)));
-        levels.take_while(|roles| !roles.is_empty()).take(from.nodes.len()).count()
-    };
-    let mut nodes = Vec::from_iter(from.nodes.iter().filter(|node| change.roles.contains_key(&node.role)));
-    nodes.sort_by_cached_key(|node| (depth(&node.role), !ends(&node.role)));
+    let nodes = in_order(from.nodes, from.settings, |role| change.roles.contains_key(role));
     let steps = Vec::from_iter(nodes.chunk_by(|one, other| change.is_together && one.role == other.role));
     let (begun_ns, length_ns) = (drawn("at", at_ns), drawn("for", &fault.length_ns));
     let back =
@@ -56,7 +73,7 @@ pub(super) fn draw(fault: &FaultSpec, change: &Change, from: &Draw<'_>) -> Vec<F
     for (suffix, begun_ns) in [("", begun_ns)].into_iter().chain(back) {
         for (number, step) in (0..).zip(&steps) {
             let nodes = step.iter().map(|node| node.name.clone()).collect();
-            let inject = match ends(&step[0].role) {
+            let inject = match ends(from.settings, &step[0].role) {
                 true => Inject::Restart(On { nodes }),
                 false => Inject::GracefulStop(GracefulStop { nodes, grace_ns: away_ns }),
             };

@@ -48,6 +48,7 @@ mod safeguards;
 pub mod start;
 
 // A whole change.
+pub mod members;
 pub mod reach;
 pub mod rollout;
 pub mod worse;

@@ -3,12 +3,16 @@
 use super::leader::Leader;
 use super::mix::Repertoire;
 use super::reread::Reading;
-use super::settings::Settings;
+use super::settings::{Endpoint, Settings};
+use super::trouble::Trouble;
 use sim::stack::Choice;
 use std::pin::Pin;
 
 /// What the replicas hold, once they have answered.
 pub(super) type Readings<'a> = Pin<Box<dyn Future<Output = Vec<Reading>> + Send + 'a>>;
+
+/// Why a member isn't healthy, once it has answered.
+pub(super) type Health<'a> = Pin<Box<dyn Future<Output = Result<(), Trouble>> + Send + 'a>>;
 
 /// Returns the value of a setting.
 pub(super) type Setting<'a> = &'a dyn Fn(&str) -> String;
@@ -42,6 +46,8 @@ pub(super) struct About {
     pub(super) read_copies: Option<for<'a> fn(&'a Settings, &'a [Reading]) -> Readings<'a>>,
     /// How a node says whether it leads.
     pub(super) leader: Option<Leader>,
+    /// What an operator asks before the next member may stop, if a greeting doesn't show that a member has caught up.
+    pub(super) health: Option<for<'a> fn(&'a Settings, &'a Endpoint) -> Health<'a>>,
 }
 
 impl About {
@@ -62,6 +68,7 @@ impl About {
             read_replicas: None,
             read_copies: None,
             leader: None,
+            health: None,
         }
     }
 

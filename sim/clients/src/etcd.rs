@@ -1,6 +1,7 @@
 //! etcd's JSON gateway: <https://etcd.io/docs/latest/dev-guide/api_grpc_gateway/>. What it promises:
 //! <https://etcd.io/docs/latest/learning/api_guarantees/>.
 
+mod health;
 mod maintenance;
 mod operations;
 mod watch;
@@ -29,6 +30,7 @@ pub(super) const ABOUT: About = About {
     choices: |_| super::mix::of_values(),
     read_replicas: Some(|settings| Box::pin(read_replicas(settings))),
     leader: Some(Leader::asked_anywhere::<Connection>()),
+    health: Some(|settings, member| Box::pin(health::check(settings, member))),
     ..About::plain("etcd", 2379)
 };
 pub(super) const REPERTOIRE: Repertoire =

@@ -1,6 +1,7 @@
 //! Kafka: producers, and a reader that lags, on one topic. What it promises:
 //! <https://kafka.apache.org/documentation/#semantics> and <https://kafka.apache.org/documentation/#replication>.
 
+mod health;
 mod operations;
 mod records;
 mod requests;
@@ -28,6 +29,7 @@ pub(super) const ABOUT: About = About {
     choices: super::mix::of_messages,
     read_replicas: Some(|settings| Box::pin(read_replicas(settings))),
     leader: Some(Leader::asked_at_targets::<Connection>()),
+    health: Some(|settings, member| Box::pin(health::check(settings, member))),
     ..About::plain("kafka", 9092)
 };
 pub(super) const REPERTOIRE: Repertoire = Repertoire {

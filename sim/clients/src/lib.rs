@@ -40,6 +40,7 @@ mod redis_streams;
 mod reread;
 pub mod restraint;
 mod revisions;
+mod rollouts;
 mod rsa;
 mod s3;
 mod session;
@@ -62,8 +63,10 @@ pub use messages::note_syncing;
 pub use mix::choices;
 pub use operations::{client, client_with};
 pub use publish::publish;
+pub use rollouts::{end_load, lagging, send_sizes};
 pub use settings::SETTINGS;
 pub use staying::stay;
+pub use value::size;
 pub use web::{FAILING_PAGES, HOME_ANSWER, LANDING_PAGE, LOOPING_PAGES, NO_DESCRIPTION};
 
 use about::About;

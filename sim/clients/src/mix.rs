@@ -18,7 +18,7 @@ pub(super) const ALL: &str = "all";
 /// The weight of a plain request among the operations.
 const PLAIN_WEIGHT: u64 = 100;
 /// The client of requests that are no user's, so their failures are no outage. The laws know this number.
-const TESTER: u32 = 2_000_000;
+pub(super) const TESTER: u32 = 2_000_000;
 /// An operation may wait this long by itself, as a watch does.
 pub(super) const WAITS_AT_MOST: Duration = Duration::from_secs(2);
 /// The least time between two actions of an operator, so that the cluster serves in between.

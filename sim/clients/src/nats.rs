@@ -1,6 +1,7 @@
 //! NATS' protocol, with a stream of JetStream and a pull consumer: <https://docs.nats.io/reference/reference-protocols/nats-protocol>
 //! and <https://docs.nats.io/reference/reference-protocols/nats_api_reference>.
 
+mod health;
 mod limits;
 mod operations;
 mod pulls;
@@ -35,6 +36,7 @@ pub(super) const ABOUT: About = About {
     read_replicas: Some(|settings| Box::pin(read_replicas(settings))),
     read_copies: Some(|settings, readings| Box::pin(read_copies(settings, readings))),
     leader: Some(Leader::asked_anywhere::<Connection>()),
+    health: Some(|settings, member| Box::pin(health::check(settings, member))),
     ..About::plain("nats", 4222)
 };
 pub(super) const REPERTOIRE: Repertoire = Repertoire {

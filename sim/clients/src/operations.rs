@@ -77,6 +77,9 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
         let mut under_way = Vec::new();
         for operation in operations {
             sleep_until(Instant::from_nanos(operation.at_ns)).await;
+            if super::rollouts::has_load_ended() {
+                break;
+            }
             let caller = caller.clone();
             under_way.push(sim::task::spawn(async move { caller.make(operation).await }));
             under_way.retain(|task| !task.is_finished());

@@ -12,6 +12,7 @@ use std::io;
 pub(super) const ABOUT: About = About {
     has_one_writer: true,
     leader: Some(Leader::asked_anywhere::<Connection>()),
+    health: Some(|settings, member| Box::pin(health(settings, member))),
     ..About::plain("redis", 6379)
 };
 
@@ -142,6 +143,16 @@ impl Connection {
         let (node, port) = words.nth(1)?.rsplit_once(':')?;
         let node = if node.is_empty() { self.node.clone() } else { node.to_owned() };
         Some((Endpoint { node, port: port.parse().ok()? }, is_asking))
+    }
+}
+
+/// A replica is healthy once it has its primary's data.
+async fn health(settings: &Settings, member: &Endpoint) -> Result<(), Trouble> {
+    match &Connection::open(settings, member).await?.values(&["ROLE"]).await?[..] {
+        [Some(role), _, _, Some(state), _] if role == "slave" && state != "connected" => {
+            Err(Trouble::unavailable(format!("its link to the primary is in the state `{state}`")))
+        }
+        _ => Ok(()),
     }
 }
 

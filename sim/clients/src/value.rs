@@ -8,11 +8,27 @@ const NAME_BYTES: usize = 32;
 /// Maximum length of a value's text in the history.
 const TEXT_CHARS_MAX: usize = 200;
 
+/// The sizes that a rollout tries, up to what brokers and stores take by default.
+const SIZES: [usize; 4] = [1_000_000, 100_000, 10_000, 1_000];
+/// The tester's operations from this number on have those sizes in turn.
+const SIZED_FROM: u32 = 1 << 30;
+
+/// An operation for each of those sizes, in this `round`.
+pub(super) fn sized(round: u32) -> [Id; 4] {
+    [0, 1, 2, 3].map(|index| Id::new(super::mix::TESTER, SIZED_FROM + 4 * round + index))
+}
+
+/// The bytes of the value of request `id`, if a rollout has sent it to try that size.
+pub fn size(id: Id) -> Option<usize> {
+    let number = id.operation().checked_sub(SIZED_FROM).filter(|_| id.client() == super::mix::TESTER)?;
+    Some(SIZES[number as usize % SIZES.len()])
+}
+
 /// The value of operation `id`, different from all others.
 pub(super) fn of(id: Id, bytes: usize) -> String {
     let (client, operation) = (u64::from(id.client()) + 1, u64::from(id.operation()) + 1);
     let name = format!("{client:012x}{operation:020x}");
-    let padding = "x".repeat(bytes.saturating_sub(name.len()));
+    let padding = "x".repeat(size(id).unwrap_or(bytes).saturating_sub(name.len()));
     name + &padding
 }
 
@@ -23,6 +39,11 @@ fn id(text: &str, bytes: usize) -> Option<Id> {
     (of(id, bytes) == text).then_some(id)
 }
 
+/// The length that `text` must have, if most values have `bytes`.
+fn length(text: &str, bytes: usize) -> usize {
+    if text.len() == bytes { bytes } else { id(text, bytes).and_then(size).unwrap_or(bytes) }
+}
+
 /// The same, but a damaged value gets an id that no operation has.
 pub(super) fn owner(text: &str, bytes: usize) -> Id {
     id(text, bytes).unwrap_or_else(|| Id::of_key(text))
@@ -30,6 +51,7 @@ pub(super) fn owner(text: &str, bytes: usize) -> Id {
 
 /// The name of the value `text` in histories, if it is complete.
 pub(super) fn digest(text: &str, bytes: usize) -> Digest {
+    let bytes = length(text, bytes);
     let name = text.split_at_checked(NAME_BYTES);
     let name = name.filter(|(_, rest)| text.len() == bytes && rest.bytes().all(|byte| byte == b'x'));
     digest_of_text(name.map_or(text, |(name, _)| name))
@@ -55,7 +77,7 @@ pub(super) fn named(text: &str, bytes: usize) -> Option<&str> {
     let mut words = text.split(|sign: char| !sign.is_ascii_alphanumeric());
     let is_name = |word: &&str| {
         // Hashes and ids of the service have as many digits.
-        word.len() == bytes
+        word.len() == length(word, bytes)
             && word.starts_with("000")
             && word.get(..NAME_BYTES).is_some_and(|name| name.bytes().all(|byte| byte.is_ascii_hexdigit()))
     };

@@ -4,6 +4,7 @@ use crate::Program;
 use crate::keys::{DIGEST, PROGRAM};
 use crate::rehearsal::disks;
 use linux::files::Entry;
+use sim::fault::{Fault, turns};
 use sim::history::Fact;
 use sim::node;
 use sim::stack::{Deployment, FILES, IMAGE, Process, RUN, SettingError, Stack};
@@ -11,6 +12,8 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+/// The key of a change that has all variables and texts of its role, and not only further ones.
+pub(crate) const WHOLE: &str = "whole";
 /// The keys that a new disk is filled from.
 const OF_DISK: [&str; 5] = [IMAGE, DIGEST, FILES, "volumes", "texts"];
 
@@ -39,10 +42,10 @@ fn reached(Process { node, deployment, .. }: &Process) -> Vec<String> {
         return names;
     };
     let now_ns = node::stamp().map_or(0, |(now_ns, _)| now_ns);
+    let has_begun =
+        |fault: &&Fault| turns::of(fault).map_or(fault.start_ns <= now_ns, crate::turns::is_taken);
     let mut begun = Vec::from_iter(
-        plan.faults
-            .iter()
-            .filter(|fault| fault.start_ns <= now_ns && fault.inject.targets().contains(&&*node.name)),
+        plan.faults.iter().filter(has_begun).filter(|fault| fault.inject.targets().contains(&&*node.name)),
     );
     let planned = BTreeSet::from_iter(plan.faults.iter().map(|fault| &fault.name));
     begun.sort_by_key(|fault| fault.start_ns);
@@ -76,7 +79,7 @@ pub(crate) fn apply(
             .changed(stack, &pairs.map(|(name, value)| (name.into(), value.into())).collect());
     }
     let value = |key| match key {
-        "env" | "texts" => {
+        "env" | "texts" if new(WHOLE) != Some("true") => {
             Some(format!("{} {}", deployment.program(role, key).unwrap_or_default(), new(key)?))
         }
         // The old digest would pin the old image.

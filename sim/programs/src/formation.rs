@@ -54,6 +54,16 @@ pub(crate) async fn await_clusters(deployment: &Deployment, is_first: bool) {
     }
 }
 
+/// Why one of the clusters isn't whole now.
+pub(crate) async fn any_obstacle(deployment: &Deployment) -> Option<String> {
+    for members in clusters(deployment).values() {
+        if let Some(why) = obstacle(deployment, members).await {
+            return Some(why);
+        }
+    }
+    None
+}
+
 /// Why `members` aren't a cluster now.
 async fn obstacle(deployment: &Deployment, members: &[NodeIndex]) -> Option<String> {
     let plan = |index: &NodeIndex| &deployment.nodes[index.0 as usize];

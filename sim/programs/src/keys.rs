@@ -178,6 +178,10 @@ pub(crate) const PROGRAM: &[Setting] = &[
         default: "3",
         kind: SettingKind::Number { least: 1, most: 1_000 },
     },
+    text(
+        sim::stack::ADDRESS,
+        "the fixed IPv4 address of its only node; it sends from the first, and further ones, separated by spaces, reach it too",
+    ),
     Setting {
         name: "new-address",
         why: "whether it comes back with another address after each restart; the old one gets no answer",
@@ -289,6 +293,12 @@ pub(crate) const PROGRAM: &[Setting] = &[
         "a line for a shell that lets it read its files again, after `survive --from` has pushed new ones",
     ),
     text("changes", "the names of its faults with `inject.change`, as plans have them"),
+    Setting {
+        name: crate::changes::WHOLE,
+        why: "set by hogwash for a change whose `env` and `texts` replace the old ones",
+        default: "false",
+        kind: SettingKind::Flag,
+    },
     text("next", "the command of its next version, which `survive` upgrades to and rolls back"),
     text("next-during", "when a process that starts runs `next`, such as `20s..50s`"),
     text("bad-env", "a bad configuration: variables that replace those of `env`"),

@@ -61,6 +61,8 @@ mod skip;
 mod stack;
 #[cfg(not(live))]
 mod starts;
+#[cfg(not(live))]
+mod turns;
 
 pub use clients;
 pub use cluster;
@@ -72,6 +74,6 @@ pub use linux::{FileSystem, inspect, stacks};
 #[cfg(not(live))]
 pub use probe::LIVENESS;
 #[cfg(not(live))]
-pub use stack::{Alone, Hosting, Software, software};
+pub use stack::{Alone, Hosting, OtherRelease, Software, other_release, software};
 #[cfg(not(live))]
 pub use starts::StartCache;

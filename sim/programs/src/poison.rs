@@ -1,8 +1,9 @@
 //! Sends a service the poison that it makes itself.
 
 use sim::history::Fact;
-use sim::stack::{Client, Stack, Task};
+use sim::stack::{CannotRun, Client, Deployment, Stack, Task};
 use sim::time::{Instant, sleep_until};
+use std::sync::Arc;
 
 /// The sender of the poison of `stack`, if it has one, `client` is the first, and the plan has times for it.
 pub(crate) fn of_stack(stack: &dyn Stack, client: &Client) -> Option<Task> {
@@ -20,4 +21,21 @@ pub(crate) fn of_stack(stack: &dyn Stack, client: &Client) -> Option<Task> {
             sim::task::spawn(wave);
         }
     }))
+}
+
+/// Refuses poison that nobody would send.
+pub(crate) fn check(stack: &dyn Stack, deployment: &Deployment) -> Result<(), CannotRun> {
+    let is_set = |name: &&str| !deployment.setting(name).trim().is_empty();
+    let Some(name) = ["workload.poison-at", "workload.poison"].into_iter().find(is_set) else {
+        return Ok(());
+    };
+    let workload = deployment.workload();
+    if workload.is_http || stack.poison(Arc::new(deployment.clone())).is_some() {
+        return Ok(());
+    }
+    let reason = format!(
+        "the client `{}` can't send the poison of `{name}`: that takes a client of HTTP. For your own messages, set `workload.poison-messages`",
+        workload.name
+    );
+    Err(CannotRun { program: "the workload".to_owned(), reason })
 }

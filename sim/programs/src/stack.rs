@@ -6,9 +6,11 @@ mod host;
 mod life;
 mod member;
 mod program;
+mod release;
 mod software;
 mod stand_in;
 
+pub use release::{OtherRelease, other_release};
 pub use software::{Software, software};
 
 use crate::command::Target;
@@ -150,6 +152,7 @@ impl<S: Stack> Stack for Hosting<S> {
         self.own.check(deployment)?;
         kube::setup(deployment)?;
         judging::check(&self.own, deployment)?;
+        crate::poison::check(&self.own, deployment)?;
         for node in &deployment.nodes {
             self.keys(deployment, node).check(self.sources.as_deref())?;
             let mut servers =
@@ -275,6 +278,7 @@ impl<S: Stack> Stack for Hosting<S> {
         Box::pin(async move {
             crate::formation::await_clusters(&client.deployment, client.index == 0).await;
             life::all_ready(&client.deployment).await;
+            crate::turns::attend(&client, || Box::pin(async {}));
             let deployment = client.deployment.clone();
             let prepared = deployment.prepared::<Preparation>().filter(|_| client.index == 0);
             let poison = poison.or_else(|| judging::poison(deployment.clone()));

@@ -114,6 +114,7 @@ pub(crate) struct Node {
 impl Kernel {
     /// A world with all nodes powered and nothing started.
     pub(crate) fn new(plan: &Plan, recorder: Recorder, boot: Boot) -> Self {
+        super::net::address::fix(plan);
         let nodes = plan.nodes.iter().map(|node| Node::new(node, plan)).collect();
         Self {
             seed: plan.seed,

@@ -74,6 +74,7 @@ pub(super) fn review(
     let mut servers = Servers::of(&scenario, stack, &inputs, feeds)?;
     set_seeds(arguments, &mut servers.review, true);
     let plan = servers.calm_plan(stack)?;
+    crate::run::software::check_release(program, &plan)?;
     reviewed.notes = [
         inputs.records.warnings.clone(),
         crate::run::conclusion::summary(&crate::run::software::of(&programs::software(&plan, stack))),

@@ -1,6 +1,7 @@
 //! `hogwash survive --from`: rehearses the change from an old version of the system.
 
 mod blame;
+pub(super) mod members;
 pub(super) mod reach;
 pub(super) mod stages;
 mod versions;

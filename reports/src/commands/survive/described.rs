@@ -12,7 +12,7 @@ use sim::plan::Plan;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use survive::costs::Source;
-use survive::system;
+use survive::{members, system};
 
 /// A system as a file describes it.
 pub(super) struct Described {
@@ -100,6 +100,8 @@ fn built(
         successor: change.and_then(|(_, successor)| successor).map(Path::to_owned),
         change: change.map(|(charts, _)| charts.clone()),
         stand_ins: arguments.stand_ins,
+        tests_cluster: arguments.rolls_members,
+        follows_messages: arguments.rolls_members,
         ..arguments.compose.selection(&own_files(program, arguments), arguments.file.as_ref())
     };
     // The steps of a change depend on what its builds give.
@@ -185,7 +187,11 @@ pub(super) fn described_as(
     let costs = (costs::source(&scenario, arguments, &mut settings)?, is_guessed);
     let plan = planner::plan(&scenario, stack, None, arguments.seed, &settings)?;
     Ok(Described {
-        plan: system::prepared(plan),
+        plan: if arguments.rolls_members {
+            members::prepared(plan, is_guessed)
+        } else {
+            system::prepared(plan)
+        },
         notes,
         is_imported,
         declared,

@@ -6,13 +6,13 @@ use yaml_serde::Value;
 /// What is read of a service. `*` is any name or item. A key that isn't continued here is read whole.
 pub(super) const OF_SERVICE: &str = "image platform pull_policy build command entrypoint environment env_file expose working_dir user restart scale \
     cpus mem_limit profiles links container_name hostname init stop_signal stop_grace_period tmpfs volumes_from read_only \
-    depends_on.*.condition depends_on.*.required networks.*.aliases secrets.*.source configs.*.source \
+    depends_on.*.condition depends_on.*.required networks.*.aliases networks.*.ipv4_address secrets.*.source configs.*.source \
     ports.*.target ports.*.published ports.*.protocol ports.*.app_protocol volumes.*.source volumes.*.type volumes.*.read_only \
     healthcheck.test healthcheck.disable healthcheck.interval healthcheck.timeout healthcheck.retries \
     healthcheck.start_period healthcheck.start_interval deploy.replicas deploy.resources.limits.cpus \
     deploy.resources.limits.memory deploy.restart_policy.condition deploy.restart_policy.max_attempts";
 /// What is read at the top.
-pub(super) const OF_PROJECT: &str = "version name services volumes.*.name networks.*.name secrets.*.file secrets.*.environment \
+pub(super) const OF_PROJECT: &str = "version name services volumes.*.name networks.*.name networks.*.ipam secrets.*.file secrets.*.environment \
     secrets.*.content configs.*.file configs.*.environment configs.*.content";
 
 /// The ignored keys of a service, such as `cap_add` and `deploy.update_config`.

@@ -32,6 +32,9 @@ pub(super) fn read(name: &str, service: &Value, document: &Value) -> Result<Rule
         has_init: is_set(&service["init"]),
         has_read_only_root: is_set(&service["read_only"]),
         networks: networks(name, service, document),
+        addresses: entries(service.get("networks"))
+            .filter_map(|(_, own)| text(own.get("ipv4_address")?))
+            .collect(),
         mounts: tmpfs.iter().map(|target| Mount::new(target, Source::Temporary)).collect(),
         tmpfs,
         health_timeout,

@@ -149,12 +149,12 @@ fn short_files_that_would_grow_without_bound_are_refused() {
 #[test]
 fn every_ignored_key_is_noted() {
     let compose = "services:\n  a: { image: redis, cap_add: [X], restart: always, deploy: { replicas: 1, update_config: { delay: 1s } } }\n  \
-                   b: { image: redis, cap_add: [X], volumes: ['v:/v:ro'], networks: { n: { ipv4_address: 10.1.1.1 } } }\n\
+                   b: { image: redis, cap_add: [X], volumes: ['v:/v:ro'], networks: { n: { priority: 1 } } }\n\
                    networks: { n: { internal: true } }\nvolumes: { v: }";
     let project =
         crate::Project::read(crate::tests::folder(compose, &[]).path(), &crate::Selection::default())
             .unwrap();
-    let note = "ignored keys: `cap_add` of a, b; `deploy.update_config` of a; `networks.ipv4_address` of b; \
+    let note = "ignored keys: `cap_add` of a, b; `deploy.update_config` of a; `networks.priority` of b; \
                 `volumes.read_only` of b; `networks.internal`";
     assert!(project.notes.contains(&note.to_owned()), "{:?}", project.notes);
 }

@@ -80,21 +80,30 @@ pub(super) fn changed_roles(change: &Change) -> BTreeSet<String> {
 impl Parts {
     /// Those between the `plans` of two versions.
     pub fn of(plans: [&Plan; 2], comparison: &Comparison) -> Self {
-        let mut all = changed(plans, &changed_roles(&comparison.change));
+        Self::between(plans, &changed_roles(&comparison.change), &comparison.files, comparison.is_single)
+    }
+
+    /// The same for these `roles` and `files`. The services may differ in a way that `is_single`.
+    pub(crate) fn between(
+        plans: [&Plan; 2],
+        roles: &BTreeSet<String>,
+        files: &[ChangedFile],
+        is_single: bool,
+    ) -> Self {
+        let mut all = changed(plans, roles);
         let settings = all.len();
-        all.extend(of_files(&comparison.files).unwrap_or_default());
+        all.extend(of_files(files).unwrap_or_default());
         let has = |file: &ChangedFile| {
             all.iter().any(
                 |one| matches!(&one.name, Name::Lines { host, .. } if host.is_some() && *host == file.new),
             )
         };
-        let has_same_images =
-            changed_roles(&comparison.change).iter().all(|role| has_same_image(plans, role));
+        let has_same_images = roles.iter().all(|role| has_same_image(plans, role));
         let named = |file: &ChangedFile| Some((file.new.clone()?, name_of_file(file).0));
         Self {
-            names: comparison.files.iter().filter(|file| has(file)).filter_map(named).collect(),
-            is_whole: has_same_images && comparison.files.iter().all(has),
-            is_single: comparison.is_single,
+            names: files.iter().filter(|file| has(file)).filter_map(named).collect(),
+            is_whole: has_same_images && files.iter().all(has),
+            is_single,
             all,
             settings,
         }
@@ -118,7 +127,7 @@ impl Parts {
     }
 
     /// The only one, in words. The new version without it is the old one.
-    pub(super) fn only(&self, plans: [&Plan; 2]) -> Option<String> {
+    pub(crate) fn only(&self, plans: [&Plan; 2]) -> Option<String> {
         (self.is_whole && self.is_single && self.all.len() == 1).then(|| self.all[0].words(plans))
     }
 

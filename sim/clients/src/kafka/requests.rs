@@ -53,6 +53,7 @@ pub(super) struct Metadata {
 pub(super) struct Partition {
     pub(super) leader: i32,
     pub(super) replicas: Vec<i32>,
+    pub(super) in_sync: Vec<i32>,
 }
 
 /// The answer to a fetch.
@@ -181,8 +182,8 @@ impl Link {
             let _topic = (reader.count()?, reader.i16()?, reader.short_text()?, reader.take(1)?);
             let partitions = reader.list(|reader| {
                 let (_error, number, leader) = (reader.i16()?, reader.i32()?, reader.i32()?);
-                let (replicas, _in_sync) = (reader.list(Reader::i32)?, reader.list(Reader::i32)?);
-                Ok((number, Partition { leader, replicas }))
+                let (replicas, in_sync) = (reader.list(Reader::i32)?, reader.list(Reader::i32)?);
+                Ok((number, Partition { leader, replicas, in_sync }))
             })?;
             Ok(Metadata {
                 brokers: brokers.into_iter().collect(),

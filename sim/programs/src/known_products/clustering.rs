@@ -20,6 +20,8 @@ pub(crate) struct Clustering {
     pub(super) client: fn(&Config) -> Result<Option<Login>, String>,
     /// Whether it is told to sync each message before it confirms it, which by default it doesn't.
     pub(super) syncs: fn(&Config) -> bool,
+    /// The product's release in the tag of the image with this name, if its vendor counts in another way.
+    pub(crate) release: fn(&str, &str) -> Option<String>,
     /// The limits that a role can set, as `NAME=value`, each with a small value that keeps the product's promises.
     pub(crate) limits: &'static [&'static str],
     /// The one of them that comes with any other, which would be costly without it.
@@ -38,6 +40,7 @@ impl Clustering {
         launch: |_, _| Ok(Launch::default()),
         client: |_| Ok(Some(Login::default())),
         syncs: |_| false,
+        release: |_, _| None,
         limits: &[],
         basic_limit: None,
         limits_differ_by_version: false,

@@ -34,6 +34,7 @@ const CLUSTERING: Clustering = Clustering {
     launch,
     client,
     syncs: |config| settings(config).get("log.flush.interval.messages").is_some_and(|count| count == "1"),
+    release,
     limits: &[
         "log.roll.ms=2000",
         "log.index.interval.bytes=64",
@@ -69,6 +70,22 @@ const OF_SCRIPTS: &str = "home version opts heap. log4j. tools. jmx. jvm. gc. cr
 const CLUSTER_ID: &str = "aG9nd2FzaC1jbHVzdGVyIQ";
 
 type Settings = BTreeMap<String, String>;
+
+/// Confluent has its own numbers, and others begin their tags with the release of Scala or of their operator.
+fn release(name: &str, tag: &str) -> Option<String> {
+    if !name.starts_with("cp-") && !name.starts_with("confluent") {
+        let of_scala = ["2.11-", "2.12-", "2.13-"].iter().find_map(|scala| tag.strip_prefix(scala));
+        return of_scala.or(tag.split_once("kafka-").map(|(_, own)| own)).map(str::to_owned);
+    }
+    let mut numbers = tag.split(['.', '-']).map_while(|part| part.parse::<u32>().ok());
+    Some(match (numbers.next()?, numbers.next()) {
+        (5, Some(minor)) => format!("2.{minor}"),
+        (6, Some(minor)) => format!("2.{}", minor + 6),
+        (major @ 7.., Some(minor)) => format!("{}.{minor}", major - 4),
+        (major @ 7.., None) => (major - 4).to_string(),
+        _ => return None,
+    })
+}
 
 /// Those of its file, its variables, and its `--override` flags.
 fn settings(config: &Config) -> Settings {

@@ -12,7 +12,8 @@ use images::{Image, Sources};
 use sim::description::PRODUCT;
 use sim::fault::stalls::{self, MODES};
 use sim::fs::FileSystem;
-use sim::stack::{CannotRun, Deployment, FILE_SYSTEM, FILES, IMAGE, RUN, is_image_path};
+use sim::stack::{ADDRESS, CannotRun, Deployment, FILE_SYSTEM, FILES, IMAGE, RUN, is_image_path};
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -191,6 +192,7 @@ impl Keys<'_> {
             return Ok(());
         }
         self.check_keys()?;
+        self.check_addresses()?;
         if self.has_image() { self.image(sources).map(drop) } else { self.check_package(sources) }?;
         crate::costs::check(self.deployment, self.target.role)?;
         for name in [probe::LIVENESS, probe::READINESS] {
@@ -242,6 +244,26 @@ impl Keys<'_> {
             () => return Ok(()),
         };
         Err(CannotRun { program: self.target.role.to_owned(), reason: reason.to_owned() })
+    }
+
+    /// Refuses fixed addresses that aren't the node's alone.
+    fn check_addresses(&self) -> Result<(), CannotRun> {
+        let of = |role: &str| self.deployment.program(role, ADDRESS).unwrap_or_default().split_whitespace();
+        let problem = |word: &str| {
+            let mut others = self.deployment.nodes.iter().filter(|node| node.name != self.target.node);
+            let is_usable = |ip: Ipv4Addr| !(ip.is_loopback() || ip.is_unspecified() || ip.is_multicast());
+            match others.find(|node| of(&node.role).any(|other| other == word)) {
+                _ if !word.parse().is_ok_and(is_usable) => {
+                    Some(format!("its `{ADDRESS}` has `{word}`, which is no IPv4 address of a node"))
+                }
+                _ if self.get("new-address") == "true" => {
+                    Some(format!("it can't have both `{ADDRESS}` and `new-address`"))
+                }
+                other => other.map(|other| format!("its address {word} is also that of {}", other.name)),
+            }
+        };
+        let reason = of(self.target.role).find_map(problem);
+        reason.map_or(Ok(()), |reason| Err(CannotRun { program: self.target.node.to_owned(), reason }))
     }
 
     /// Checks that the host has the programs that stand in for the role's image.

@@ -1,9 +1,10 @@
 //! Addresses: the first node is 10.0.0.1 and fd00::a00:1, the next 10.0.0.2 and fd00::a00:2, and so on.
 //!
 //! The second byte counts how often a node has changed its address. The addresses of services are in 10.250.0.0/16. A node that
-//! stands in for the internet may have 11 as its first byte.
+//! stands in for the internet may have 11 as its first byte. A role's key `address` replaces all of that.
 
 use crate::history::NodeIndex;
+use crate::plan::Plan;
 use crate::simulated::names::Address;
 use std::cell::{Cell, RefCell};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -19,6 +20,30 @@ thread_local! {
     /// By node, how often it has changed its address. Each world has its own thread.
     static CHANGED: RefCell<Vec<u32>> = const { RefCell::new(Vec::new()) };
     static PUBLIC: Cell<Option<NodeIndex>> = const { Cell::new(None) };
+    /// The addresses that the plan fixes. A node sends from its first.
+    static FIXED: RefCell<Vec<(NodeIndex, Ipv4Addr)>> = const { RefCell::new(Vec::new()) };
+}
+
+/// Gives the nodes of `plan` the addresses that their roles name. A node whose usual address is among them moves to 10.249.0.0/16.
+pub(crate) fn fix(plan: &Plan) {
+    let mut fixed = Vec::new();
+    for (index, node) in (0..).zip(&plan.nodes) {
+        let own = plan.settings.get(&format!("{}.{}", node.role, crate::stack::ADDRESS));
+        let own = own.into_iter().flat_map(|words| words.split_whitespace());
+        fixed.extend(own.filter_map(|word| Some((NodeIndex(index), word.parse::<Ipv4Addr>().ok()?))));
+    }
+    let displaced = fixed.iter().filter_map(|(_, address)| address.to_bits().checked_sub(FIRST));
+    let displaced = Vec::from_iter(displaced.filter(|index| (*index as usize) < plan.nodes.len()));
+    for node in displaced.into_iter().map(NodeIndex) {
+        if fixed.iter().all(|(own, _)| *own != node) {
+            fixed.push((node, Ipv4Addr::from_bits(FIRST + (249 << 16) + node.0)));
+        }
+    }
+    FIXED.set(fixed);
+}
+
+fn fixed(is_it: impl Fn(&(NodeIndex, Ipv4Addr)) -> bool) -> Option<(NodeIndex, Ipv4Addr)> {
+    FIXED.try_with(|fixed| fixed.borrow().iter().copied().find(is_it)).ok().flatten()
 }
 
 /// Gives `node` an address that programs take for a public one. Like all others, it exists only in the simulation.
@@ -39,6 +64,9 @@ pub(super) fn change(node: NodeIndex) {
 
 /// The present address of `node`.
 pub(super) fn v4_of(node: NodeIndex) -> Ipv4Addr {
+    if let Some((_, address)) = fixed(|(own, _)| *own == node) {
+        return address;
+    }
     let changes = CHANGED.try_with(|changed| changed.borrow().get(node.0 as usize).copied());
     let first = FIRST + (u32::from(PUBLIC.get() == Some(node)) << 24);
     Ipv4Addr::from_bits(
@@ -48,6 +76,9 @@ pub(super) fn v4_of(node: NodeIndex) -> Ipv4Addr {
 
 /// The node that has `address` now, if the world has that many nodes.
 pub fn node_at(address: Ipv4Addr) -> Option<NodeIndex> {
+    if let Some((node, _)) = fixed(|(_, own)| *own == address) {
+        return Some(node);
+    }
     let node = NodeIndex(address.to_bits().checked_sub(FIRST)? & 0xFFFF);
     (v4_of(node) == address).then_some(node)
 }

@@ -60,12 +60,16 @@ impl Origin {
     }
 }
 
-fn is_same(one: &Path, other: &Path) -> bool {
+pub(super) fn is_same(one: &Path, other: &Path) -> bool {
     one.canonicalize().ok() == other.canonicalize().ok()
 }
 
 /// The arguments that name the old version.
-fn old_arguments(arguments: &SurviveArgs, from: &str, checkout: Option<&Checkout>) -> Result<SurviveArgs> {
+pub(super) fn old_arguments(
+    arguments: &SurviveArgs,
+    from: &str,
+    checkout: Option<&Checkout>,
+) -> Result<SurviveArgs> {
     let (system, from_path) = (Path::new(&arguments.system), Path::new(from));
     // With `hogwash.toml`, a folder in `--from` stands for that file's folder.
     let folder = arguments.file.as_ref().map(ProjectFile::folder);
@@ -117,7 +121,7 @@ fn old_arguments(arguments: &SurviveArgs, from: &str, checkout: Option<&Checkout
 }
 
 /// The version that the keys `next`, or else `bad-env`, of `system` describe.
-fn by_keys(system: Description, notes: &mut Vec<String>) -> Description {
+pub(super) fn by_keys(system: Description, notes: &mut Vec<String>) -> Description {
     let bad = system.roles_with("bad-env");
     if system.roles_with("next").is_empty() {
         return bad.iter().fold(system, |system, role| system.misconfigured(role));
@@ -127,7 +131,7 @@ fn by_keys(system: Description, notes: &mut Vec<String>) -> Description {
 }
 
 /// To be compared with git's diff, `system` must not be behind a link.
-fn without_link(system: &str, from: &str) -> String {
+pub(super) fn without_link(system: &str, from: &str) -> String {
     let path = PathBuf::from(system);
     let link =
         path.ancestors().find(|above| above.is_symlink() && above.is_dir() && !Path::new(from).exists());
@@ -136,7 +140,7 @@ fn without_link(system: &str, from: &str) -> String {
 }
 
 /// Warns if `from` is both a path and a revision, and refuses it if that path has the `system` itself.
-fn check_ambiguity(system: &Path, from: &str) -> Result<()> {
+pub(super) fn check_ambiguity(system: &Path, from: &str) -> Result<()> {
     if Path::new(from).exists() && is_revision(system, from) {
         let both = format!(
             "`{from}` is both a path and a revision: `--from {from}~0` means the revision, and `--from ./{from}` the path"
@@ -230,7 +234,7 @@ fn shared_files(old: &SurviveArgs, new: &SurviveArgs) -> Vec<String> {
 }
 
 /// The old and the new version. `earlier` names the old one.
-fn describe_both(
+pub(super) fn describe_both(
     program: &Program,
     [earlier, arguments]: [&SurviveArgs; 2],
     charts: &Charts,

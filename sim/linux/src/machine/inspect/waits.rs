@@ -172,7 +172,7 @@ impl Thread {
         };
         let index = match peer.ip().to_canonical().is_loopback() {
             true => host.me,
-            false => bits.wrapping_sub(Ipv4Addr::new(10, 0, 0, 1).to_bits()) as usize,
+            false => crate::machine::net::sockets::node_at(Ipv4Addr::from_bits(bits)).unwrap_or(usize::MAX),
         };
         let name = host.names.get(index).cloned().unwrap_or_else(|| peer.ip().to_string());
         if listening_ports(host).contains(&port) {

@@ -1,0 +1,168 @@
+//! `hogwash survive --from` for a cluster or a pipeline: its nodes are replaced one by one, under its usual load.
+
+use super::say_unusable;
+use super::versions::{by_keys, check_ambiguity, describe_both, is_same, old_arguments, without_link};
+use crate::commands::survive::described::{Described, own_files};
+use crate::commands::survive::{SurviveArgs, again, call, despite, files, judge, open, say, say_notes, show};
+use crate::exit::Exit;
+use crate::program::Program;
+use crate::run::software;
+use crate::survive::{Rollout, Survey};
+use anyhow::{Result, bail};
+use import::change::{Checkout, Description, Members};
+use import::{Charts, Images, Project, Selection};
+use sim::description::Workload;
+use sim::plan::Plan;
+use std::path::Path;
+use std::time::Instant;
+use survive::answer::Answer;
+use survive::members::{Rehearsal, Stopped, Verdict};
+use survive::rollout::Summary;
+use survive::shards::About;
+use survive::start::Start;
+
+/// Whether the system of `arguments` gets no HTTP requests, but has another load.
+pub(in crate::commands::survive) fn is_for(program: &Program, arguments: &SurviveArgs) -> bool {
+    let path = Path::new(&arguments.system);
+    if import::is_kubernetes(path) {
+        return false;
+    }
+    if !import::is_compose(path) {
+        let scenario = scenarios::library::find(&arguments.system, program.stack.as_ref());
+        let workload = scenario.map(|scenario| Workload::of(&scenario.settings));
+        return workload.is_ok_and(|workload| workload.has_users() && !workload.is_http);
+    }
+    let selection = arguments.compose.selection(&own_files(program, arguments), arguments.file.as_ref());
+    let selection = Selection { tests_cluster: true, follows_messages: true, ..selection };
+    let images = Images { sources: &program.images, may_build: false };
+    // An application may run only from its image. Copying one takes long, so the files are asked first.
+    let is_without_http = |project: Result<Project>| project.is_ok_and(|project| project.is_without_http());
+    let plain = Project::read(path, &selection);
+    let may_be = plain.as_ref().map_or(true, Project::is_without_http);
+    let names_requests = arguments.set.iter().any(|(key, _)| key == programs::effects::DESCRIPTION);
+    may_be && !names_requests && is_without_http(Project::read_with(path, &selection, Some(images)))
+}
+
+/// Refuses the flags that only the rehearsal of an application has.
+fn check_flags(SurviveArgs { only, check, shard, dump, rules, .. }: &SurviveArgs) -> Result<()> {
+    let flags = [
+        ("--check", !check.is_empty()),
+        ("--only", !only.is_empty()),
+        ("--shard", shard.is_some()),
+        ("--dump", dump.is_some()),
+        ("--rules", rules.is_some()),
+    ];
+    match flags.into_iter().find(|(_, is_given)| *is_given) {
+        Some((flag, _)) => {
+            bail!("`{flag}` is for an application: one run has all stages of a cluster's rollout")
+        }
+        None => Ok(()),
+    }
+}
+
+/// Both versions compared, the new one's description, and the checkout that has the old one's files.
+struct Versions {
+    rehearsal: Rehearsal,
+    new: Described,
+    checkout: Option<Checkout>,
+}
+
+fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Result<Versions> {
+    let system = without_link(&arguments.system, from);
+    let arguments = &SurviveArgs { system, rolls_members: true, ..arguments.clone() };
+    let (system, skipped) = (Path::new(&arguments.system), own_files(program, arguments));
+    let checkout = (!Path::new(from).exists())
+        .then(|| Checkout::new(system, from, &skipped, &|line| say(program, line)))
+        .transpose()?;
+    let earlier = old_arguments(arguments, from, checkout.as_ref())?;
+    check_ambiguity(system, from)?;
+    let [mut old, mut new] = describe_both(program, [&earlier, arguments], &Charts::default())?;
+    if let Some(checkout) = &checkout {
+        checkout.redirect(&mut old.plan);
+        [&mut old, &mut new].into_iter().for_each(|version| checkout.store(&mut version.plan, false));
+    }
+    if !arguments.list {
+        [&old, &new].into_iter().try_for_each(|version| software::check_release(program, &version.plan))?;
+    }
+    let [previous, mut next] = [&old, &new].map(|it| Description::new(it.plan.clone(), it.declared.clone()));
+    if is_same(Path::new(&earlier.system), system) {
+        next = by_keys(next, &mut new.notes);
+    }
+    let members = Members::compare(previous, &next, &own_files(program, &earlier));
+    // What a file lacks for an application doesn't matter to a cluster.
+    new.missing_application = None;
+    Ok(Versions { rehearsal: Rehearsal::new(members, program.stack.as_ref()), new, checkout })
+}
+
+pub(in crate::commands::survive) fn rehearse(
+    program: &Program,
+    arguments: &SurviveArgs,
+    from: &str,
+    before: Option<Vec<Answer>>,
+) -> Result<Exit> {
+    check_flags(arguments)?;
+    let Versions { rehearsal, new, checkout } = read(program, arguments, from)?;
+    let (begun, outline) = (Instant::now(), rehearsal.outline());
+    if arguments.list {
+        say_notes(program, &new.notes);
+        println!(
+            "{}",
+            if outline.is_empty() { format!("nothing differs from {from}") } else { outline.join("\n") }
+        );
+        return Ok(Exit::Success);
+    }
+    outline.iter().for_each(|line| say(program, line));
+    files::make_folders(&files::files_of(arguments))?;
+    let Some(opened) = open(program, arguments, new)? else { return Ok(Exit::NothingRan) };
+    let Members { plans, roles, unapplied, .. } = &rehearsal.members;
+    let mut notes = opened.described.notes.clone();
+    let ran = software::of(&programs::software(&plans[1], program.stack.as_ref()));
+    notes.extend(crate::run::conclusion::summary(&ran));
+    let keep = |plan: &mut Plan| checkout.iter().for_each(|checkout| checkout.store(plan, true));
+    let verdict = match roles.is_empty() {
+        true => Ok(unchanged(from, unapplied)),
+        false => rehearsal.rehearse(&opened.system, &keep, &|line| say(program, line)),
+    };
+    let Verdict { summary, stages, answers, unusable, run, is_decided } = match verdict {
+        Err(error) if error.is::<Stopped>() => return Ok(opened.stopped()),
+        verdict => verdict?,
+    };
+    notes.extend(
+        run.map(|run| format!("all that the programs say: {} events {run} --kind note", call(program))),
+    );
+    if let Some(why) = unusable {
+        say_notes(program, &notes);
+        say_unusable(program, &why, None);
+        return Ok(Exit::NothingRan);
+    }
+    let about = About {
+        before: before.or(arguments.adopt.as_ref().map(|_| answers.clone())),
+        fail_on: arguments.fail_on,
+        notes,
+        rare: 0,
+        seconds: begun.elapsed().as_secs(),
+        again: again(program, "survive", arguments),
+        file: opened.described.file.clone(),
+    };
+    let (start, rollout) = (Start::default(), Rollout { summary, outline, stages, differences: Vec::new() });
+    let survey = Survey::of(&plans[1], &start, &answers, answers.len(), &about, call(program)).with(&rollout);
+    let unwritten = show(program, &files::files_of(arguments), &survey);
+    let exit = match judge(&survey, false, arguments.strict) {
+        Exit::Success if !is_decided => Exit::NothingRan,
+        exit => exit,
+    };
+    Ok(despite(exit, unwritten))
+}
+
+/// The verdict if no node differs from the version `from`, apart from what is `unapplied`.
+fn unchanged(from: &str, unapplied: &[String]) -> Verdict {
+    let summary = match unapplied.first() {
+        None => Summary::unchanged(from, false, &[]),
+        Some(what) => {
+            let answer = ("Can it roll out?".to_owned(), format!("not known. This isn't applied: {what}"));
+            Summary { answers: vec![answer], ..Summary::default() }
+        }
+    };
+    let (stages, answers, unusable, run) = Default::default();
+    Verdict { summary, stages, answers, unusable, run, is_decided: unapplied.is_empty() }
+}

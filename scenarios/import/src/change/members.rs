@@ -1,0 +1,97 @@
+//! Compares two versions of a system whose nodes are replaced where they are, as the members of a cluster are.
+
+use super::data::Data;
+use super::differences::Differences;
+use super::{ChangedFile, Description, account, with_own_secrets};
+use crate::Project;
+use crate::service::Service;
+use scenarios::planner::rolling::KEPT;
+use sim::plan::Plan;
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+/// All that differs between two such versions.
+pub struct Members {
+    /// The old and the new version, each alone. The old one has the secrets of both.
+    pub plans: [Plan; 2],
+    /// The roles that both have, and that differ.
+    pub roles: BTreeSet<String>,
+    /// A sentence for each service that differs.
+    pub differences: Vec<String>,
+    /// Whether they all differ in the same single way.
+    pub is_single: bool,
+    /// The differences that no run has.
+    pub unapplied: Vec<String>,
+    /// The files that differ, for each service that has them.
+    pub files: Vec<ChangedFile>,
+}
+
+impl Project {
+    /// Whether its load is that of a cluster's clients or of its own producers, and no application takes requests.
+    pub fn is_without_http(&self) -> bool {
+        let is_application = |service: &Service| service.known().is_none() && !service.ports.is_empty();
+        let has_client = self.workload.iter().any(|(key, _)| key == "client");
+        let is_alone = self.left_out.is_empty() && self.services.iter().all(|one| !one.may_serve_http());
+        let is_tested = self.tested.as_ref().is_some_and(|tested| is_alone || tested.is_cluster());
+        let has_application =
+            self.services.iter().any(is_application) || self.left_out.iter().any(|one| one.recipe.is_some());
+        self.cluster.is_none()
+            && !self.names_requests()
+            && (self.pipeline.is_some() || is_tested && (has_client || !has_application))
+    }
+}
+
+impl Members {
+    /// Compares two versions. The files and folders in `skipped` belong to neither.
+    pub fn compare(old: Description, new: &Description, skipped: &[PathBuf]) -> Self {
+        let old = &Description { plan: with_own_secrets(old.plan, &new.plan), ..old };
+        let skipped = Vec::from_iter(skipped.iter().filter_map(|path| path.canonicalize().ok()));
+        let mut all = Self {
+            plans: [old.plan.clone(), new.plan.clone()],
+            roles: BTreeSet::new(),
+            differences: Vec::new(),
+            is_single: true,
+            unapplied: account::of([old, new]).unapplied,
+            files: Vec::new(),
+        };
+        all.plans[0].secrets.extend(new.plan.secrets.clone());
+        let mut ways = BTreeSet::new();
+        for role in BTreeSet::from_iter(old.units().into_iter().chain(new.units())) {
+            let Differences { words, changed, .. } = Differences::of([old, new], role, &skipped);
+            all.unapplied
+                .extend(unapplied([old, new], role).into_iter().map(|what| format!("{role}: {what}")));
+            if !words.is_empty() && old.replicas(role) > 0 && new.replicas(role) > 0 {
+                all.roles.insert(role.to_owned());
+                all.differences.push(format!("{role}: {}", words.join("; ")));
+                all.files.extend(changed);
+                ways.extend(words);
+            }
+        }
+        Self { is_single: ways.len() <= 1, ..all }
+    }
+}
+
+/// What differs in `role`, and stays as it is when its nodes are replaced.
+fn unapplied(versions @ [old, new]: [&Description; 2], role: &str) -> Vec<String> {
+    let [before, after] = versions.map(|version| version.replicas(role));
+    if before != after {
+        return vec![format!("{after} nodes in place of {before}, since no member joins or leaves here")];
+    }
+    let names = versions.map(|version| match version.declared.service(role) {
+        // The key also has a name with that of the project's folder.
+        Some(service) => service.aliases.join(" "),
+        None => version.key(role, "aliases").to_owned(),
+    });
+    let limits = versions.map(|version| {
+        version.plan.nodes.iter().find(|node| node.role == role).map(|node| (node.cores, node.memory_bytes))
+    });
+    let targets = |version: &Description, key: &str| {
+        Vec::from_iter(
+            version.words(role, key).iter().filter_map(|word| word.rsplit(':').next()).map(str::to_owned),
+        )
+    };
+    let keys = KEPT.into_iter().filter(|key| *key != "aliases" && targets(old, key) != targets(new, key));
+    let others = [(names[0] != names[1], "its host names"), (limits[0] != limits[1], "its cores and memory")];
+    let others = others.into_iter().filter(|(differs, _)| *differs).map(|(_, what)| what.to_owned());
+    keys.map(|key| format!("`{key}`")).chain(others).chain(Data::of(versions, role).detachment()).collect()
+}

@@ -1,0 +1,84 @@
+//! Plans a rollout from one version of a system to another, and back, whose steps wait for health and not for the clock.
+//!
+//! It is a [change](super::change) whose stops are the [turns] of an operator.
+
+use super::change::{add_settings, ends, in_order, key};
+use crate::scenario::Change;
+use sim::fault::{After, Cause, Fault, GracefulStop, Inject, On, turns};
+use sim::plan::Plan;
+use sim::stack::{ADDRESS, Stack};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The name of the change.
+const NAME: &str = "rollout";
+const SECOND: u64 = 1_000_000_000;
+/// The keys that join a node to others. It keeps them through a change.
+pub const KEPT: [&str; 4] = ["aliases", "networks", "shared", ADDRESS];
+
+/// One step of an operator.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Step {
+    /// This node is replaced by its new version.
+    Forward(String),
+    /// This node is replaced by its old version.
+    Back(String),
+    /// This node is stopped for a while, as for maintenance.
+    Stop(String),
+    /// This target of a fault crashes, and stays down for longer than a usual failover.
+    Crash(String),
+}
+
+/// Adds to `settings` that `roles` have a version with the `new` ones.
+pub fn declare(
+    settings: &mut BTreeMap<String, String>,
+    new: &BTreeMap<String, String>,
+    roles: &BTreeSet<String>,
+    stack: &dyn Stack,
+) {
+    let keys_of = |role: &String| {
+        let all = stack.program_settings().iter().filter(|own| !KEPT.contains(&own.name));
+        let keys = all.filter_map(|own| {
+            let name = format!("{role}.{}", own.name);
+            let value = new.get(&name).map(String::as_str).or(settings.get(&name).map(|_| own.default))?;
+            Some((own.name.to_owned(), value.to_owned()))
+        });
+        (role.clone(), keys.chain([("whole".to_owned(), true.to_string())]).collect())
+    };
+    let change = Change { roles: roles.iter().map(keys_of).collect(), is_together: false, back_ns: None };
+    add_settings(NAME, &change, settings);
+}
+
+/// The nodes of `plan` that have a [declared](declare) version, in the order in which they get it.
+pub fn nodes(plan: &Plan) -> Vec<String> {
+    let is_changed = |role: &str| !key(&plan.settings, &format!("{role}@{NAME}"), "whole").is_empty();
+    in_order(&plan.nodes, &plan.settings, is_changed).into_iter().map(|node| node.name.clone()).collect()
+}
+
+/// The faults of `steps`, which may happen from `start_ns` until `end_ns`.
+pub fn faults(plan: &Plan, steps: &[Step], [start_ns, end_ns]: [u64; 2]) -> Vec<Fault> {
+    let role = |name: &str| plan.nodes.iter().find(|node| node.name == name).map_or("", |node| &*node.role);
+    let stop = |name: &String| match ends(&plan.settings, role(name)) {
+        true => Inject::Restart(On { nodes: vec![name.clone()] }),
+        false => Inject::GracefulStop(GracefulStop { nodes: vec![name.clone()], grace_ns: 10 * SECOND }),
+    };
+    // A container has its own time to stop, also beyond the fault's end.
+    let replacement =
+        |name: &str| if key(&plan.settings, role(name), "container") == "true" { 2 } else { 10 };
+    let mut counts = BTreeMap::new();
+    let fault = |(turn, step): (u32, &Step)| {
+        let (name, seconds, inject) = match step {
+            Step::Forward(node) => (NAME.to_owned(), replacement(node), stop(node)),
+            Step::Back(node) => (format!("{NAME}-back"), replacement(node), stop(node)),
+            Step::Stop(node) => ("maintenance".to_owned(), 15, stop(node)),
+            Step::Crash(target) => {
+                ("outage".to_owned(), 25, Inject::Crash(On { nodes: vec![target.clone()] }))
+            }
+        };
+        let count = *counts.entry(name.clone()).and_modify(|count| *count += 1).or_insert(1);
+        let event = Cause::Mark(turns::mark(turn).to_owned());
+        let after = Some(After { event, delay_ns: 0, length_ns: seconds * SECOND });
+        Fault { name: format!("{name}.{count}"), start_ns, end_ns, after, shared: None, inject }
+    };
+    (1..).zip(steps).map(fault).collect()
+}

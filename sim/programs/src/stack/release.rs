@@ -1,0 +1,98 @@
+//! Whether the host has the release that the image of a tested cluster names.
+
+use super::software::{Software, software};
+use crate::known_products::Product;
+use sim::description::System;
+use sim::plan::Plan;
+use sim::stack::{IMAGE, Stack, listed_roles};
+use std::fmt;
+
+/// The host's program would stand in for an image of another release, so a verdict wouldn't be about that image.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct OtherRelease(Software);
+
+impl fmt::Display for OtherRelease {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Software { role, product, version, image, .. } = &self.0;
+        write!(
+            formatter,
+            "no verdict: {role} names the image {image}, and this host has only {product} {}\n\
+             `--pull` fetches the image, and `--host-version` tests the host's release in its place",
+            version.as_deref().unwrap_or("of an unknown version")
+        )
+    }
+}
+
+impl std::error::Error for OtherRelease {}
+
+/// The first member of the cluster that the built-in clients of `plan` test, and that would run another release than it names.
+pub fn other_release(plan: &Plan, stack: &dyn Stack) -> Option<OtherRelease> {
+    let (system, setting) =
+        (System::of(plan), |name: &str| plan.settings.get(name).map_or("", String::as_str));
+    let row = system.workload.product()?;
+    let targets =
+        Vec::from_iter(listed_roles(setting("workload.target")).filter_map(|one| one.split(':').next()));
+    let is_tested = |role: &str| {
+        let is_used = targets.iter().all(|target| target.is_empty()) || targets.contains(&role);
+        let is_cluster = Product::clustered().any(|product| product.row == row)
+            || targets.len() > 1
+            || plan.nodes.iter().filter(|node| node.role == role).count() > 1;
+        let image = setting(&format!("{role}.{IMAGE}"));
+        is_used && is_cluster && row.is_in(image) && !releases(image).is_empty()
+    };
+    // Asking a program for its version takes a simulation.
+    system.roles.iter().find(|role| is_tested(&role.name))?;
+    let is_other = |one: &Software| !is_named(&one.image, one.version.as_deref().unwrap_or_default());
+    let mut all = software(plan, stack).into_iter();
+    all.find(|one| one.is_from_host && is_tested(&one.role) && is_other(one)).map(OtherRelease)
+}
+
+fn numbers(text: &str) -> Vec<u32> {
+    let digits =
+        text.trim_start_matches('v').split(|sign: char| !sign.is_ascii_digit() && sign != '.').next();
+    digits.unwrap_or_default().split('.').map_while(|part| part.parse().ok()).collect()
+}
+
+/// The numbers by which the release of `image` is known, as far as its tag has them. There are none for a tag such as `latest`.
+fn releases(image: &str) -> Vec<Vec<u32>> {
+    let file = image.split('@').next().and_then(|name| name.rsplit('/').next()).unwrap_or_default();
+    let Some((name, tag)) = file.split_once(':') else { return Vec::new() };
+    let product = Product::clustered().find(|product| product.row.is_in(image));
+    let of_vendor = product.and_then(|product| product.clustering).and_then(|it| (it.release)(name, tag));
+    [of_vendor.as_deref().unwrap_or(tag), tag]
+        .map(numbers)
+        .into_iter()
+        .filter(|all| !all.is_empty())
+        .collect()
+}
+
+/// Whether `version` is the release of `image`, as far as that is written.
+fn is_named(image: &str, version: &str) -> bool {
+    releases(image).iter().any(|release| numbers(version).starts_with(release))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_tag_matches_as_far_as_it_is_written() {
+        for (image, same, other) in [
+            ("nats:2", "2.9.10", "20.1.0"),
+            ("nats:2.1-alpine3.19", "2.1.9", "2.10.1"),
+            ("quay.io/coreos/etcd:v3.5.1", "3.5.1", "3.5.17"),
+            ("localhost:5000/bitnami/etcd:3.5.9-debian-11-r4@sha256:00", "3.5.9", "3.4.23"),
+            ("rabbitmq:3-management", "3.10.8", "4.2.5"),
+            ("confluentinc/cp-kafka:7.6.1", "3.6.2", "3.9.1"),
+            ("confluentinc/cp-kafka:8.0.0", "8.0.0-ccs", "4.4.0"),
+            ("wurstmeister/kafka:2.13-2.8.1", "2.8.1", "2.8.2"),
+            ("quay.io/strimzi/kafka:0.40.0-kafka-3.7.0", "3.7.0", ""),
+        ] {
+            assert!(is_named(image, same) && !is_named(image, other), "{image}");
+        }
+        for image in ["nats", "nats:latest", "nats:alpine3.19", "localhost:5000/nats"] {
+            assert!(releases(image).is_empty(), "{image}");
+        }
+    }
+}
