@@ -56,9 +56,11 @@ pub(crate) fn with_declared(words: &[String]) -> Vec<String> {
 pub(crate) fn scenario(program: &Program, word: &str, with_faults: bool) -> Result<Scenario> {
     let entry = Entry::find(program, Path::new(word), &ComposeArgs::default())?;
     let (path, call) = (&entry.system, program.call());
-    if import::is_kubernetes(path) {
+    let selection = Selection { tests_cluster: true, ..entry.selection(program) };
+    let is_cluster = || Project::read(path, &selection).map(|project| project.tests_servers());
+    if import::is_kubernetes(path) && !is_cluster()? {
         bail!(
-            "`{word}` has manifests of Kubernetes: `{call} survive {0}` tests those, and `{call} import {0}` writes their scenario",
+            "`{word}` has manifests of Kubernetes, and no StatefulSet of a known cluster: `{call} survive {0}` tests those, and `{call} import {0}` writes their scenario",
             sim::text::quoted(word)
         );
     }

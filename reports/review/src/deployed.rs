@@ -207,7 +207,7 @@ fn target(subject: Option<&str>) -> Targets {
     Targets::On(subject.map_or(Target::Open, |role| Target::Role { role: role.to_owned(), count: None }))
 }
 
-fn event(frequency: &Frequency, lasting: Lasting) -> Event {
+pub(crate) fn event(frequency: &Frequency, lasting: Lasting) -> Event {
     let targets = target(frequency.of.as_deref());
     Event {
         name: frequency.title(),

@@ -5,6 +5,7 @@ use crate::answer::Answer;
 use crate::file::{Claim, Event, Frequency, Good, Inputs, Lasting, Measure, Needed, Review, Run};
 use crate::file::{USUAL_LOSS_CLAIM, Unsimulated};
 use crate::models::HOURS_PER_YEAR;
+use crate::software::{Exposure, Software, Standing};
 use crate::{compose, replicas};
 use anyhow::{Context, Result, ensure};
 use scenarios::planner;
@@ -42,6 +43,8 @@ pub struct Servers {
     pub review: Review,
     /// What its figures take for granted.
     pub assumptions: Vec<String>,
+    /// The roles of the cluster that clients use.
+    pub roles: Vec<String>,
     /// The events with a default rate or duration.
     guessed: Vec<String>,
     unsimulated: Vec<Unsimulated>,
@@ -125,8 +128,39 @@ impl Servers {
                 costs: BTreeMap::new(),
             },
             assumptions,
+            roles: groups[0].roles.clone(),
             unsimulated,
         })
+    }
+
+    /// Its clusters, each with its number of members and how many of them a request needs. Clients use the first.
+    pub fn clusters(&self) -> Vec<(String, u32, u32)> {
+        let claim = self.review.claims.iter().find(|claim| claim.measure == Measure::Downtime);
+        let cluster = |(name, failures): (&str, u32)| {
+            let count = replicas::count(&self.review.topology, name);
+            (name.to_owned(), count, (count + 1).saturating_sub(failures))
+        };
+        claim.into_iter().flat_map(Claim::links).map(cluster).collect()
+    }
+
+    /// Adds the cure with this `name`, which changes `settings`.
+    pub fn offer(&mut self, name: String, why: &str, settings: BTreeMap<String, String>) {
+        self.review.mitigations.push(Variant { settings, ..cure(name, why) });
+        self.review.combinations = self.review.mitigations.len() <= COMBINED_MOST;
+    }
+
+    /// Counts bad releases, bad settings and poison. No cure changes these `exposures`.
+    pub fn expose(&mut self, exposures: Vec<Exposure>) -> Software {
+        for one in exposures.iter().filter(|one| one.standing == Standing::Headline) {
+            self.unsimulated.retain(|left_out| left_out.what != format!("`{}`", one.frequency.key()));
+            if self.review.events.iter().all(|event| event.name != one.frequency.title()) {
+                let mut event = crate::deployed::event(&one.frequency, one.lasting());
+                event.injection.kind = Event::MODELLED;
+                self.review.events.push(event);
+            }
+        }
+        let cures = self.review.mitigations.len();
+        Software { cured: vec![exposures.clone(); cures * (cures + 1) / 2], exposures, ..Software::default() }
     }
 
     /// A run without any event, which ends when one would begin.
@@ -151,7 +185,7 @@ impl Servers {
         answer.software.unsimulated.clone_from(&self.unsimulated);
         answer.caveats.clone_from(&self.assumptions);
         answer.caveats.push(
-            "only losses of power are tried: no partitions, lost or full disks, upgrades, bad configuration or overload".to_owned(),
+            "only losses of power are simulated: no partitions, lost or full disks, or overload. Bad releases and settings come from a model; `survive --from` rehearses a real one".to_owned(),
         );
         if self.review.production.is_none() {
             let reason = "the file of `--inputs` has no `[production]` with hours and outages";

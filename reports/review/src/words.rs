@@ -15,7 +15,7 @@ pub use grounds::{needs, some_names};
 pub use mitigations::{best_value, change};
 pub use screen::screen;
 
-pub(super) use claims::number;
+pub(super) use claims::{is_unproven, number};
 pub(super) use figure::{TIME, say, say_in_full};
 pub(super) use mitigations::effects;
 pub(super) use summary::{SUMMARY, YEAR, causes_of, difference, production, summary, time_a_year, way};

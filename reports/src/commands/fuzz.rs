@@ -36,6 +36,8 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         return around::around(program, arguments);
     }
     let selection = select(program, arguments)?;
+    #[cfg(not(hogwash_lean))]
+    let selection = super::survive::begin_with(program, arguments, selection)?;
     let started = started(arguments, &selection)?;
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;
     show_software(program, &batch)?;

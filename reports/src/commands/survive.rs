@@ -25,6 +25,8 @@ pub(super) mod shards;
 pub(super) use opened::Opened;
 pub(super) use repeat::again;
 
+pub(super) use change::members::begin_with;
+
 use crate::cli::ComposeArgs;
 use crate::exit::Exit;
 use crate::program::Program;

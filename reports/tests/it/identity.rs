@@ -208,7 +208,7 @@ fn a_failure_replays_in_another_checkout_as_another_user() {
     let place = place();
     let server = |name| {
         let routes = "--cluster_name c --cluster nats://0.0.0.0:6222 --routes nats://a:6222,nats://b:6222,nats://c:6222";
-        format!("\n  {name}:\n    image: nats:2.10-alpine\n    command: -js -sd /data -n {name} {routes}")
+        format!("\n  {name}:\n    image: nats:2-alpine\n    command: -js -sd /data -n {name} {routes}")
     };
     let compose = format!("services:{}", ["a", "b", "c"].map(server).concat());
     let pytest = "import os\ndef test_fails():\n    assert not (os.getcwd(), __file__, os.listdir())";

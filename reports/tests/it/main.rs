@@ -92,6 +92,8 @@ mod review_runs;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod review_software;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod rollouts;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod search;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod secrets;

@@ -13,7 +13,9 @@ fn review(files: &[(&str, &str)], flags: &str) -> (Option<i32>, String, Value) {
     let folder = tempfile::tempdir().unwrap();
     files.iter().for_each(|(name, text)| std::fs::write(folder.path().join(name), text).unwrap());
     let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
-    command.args(["review", files[0].0, "--message-format", "json"]).args(flags.split_whitespace());
+    command
+        .args(["review", files[0].0, "--host-version", "--message-format", "json"])
+        .args(flags.split_whitespace());
     let output = command.current_dir(folder.path()).env("HOGWASH_ENGINE", "none").output().unwrap();
     let [lines, errors] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
     (output.status.code(), errors, serde_json::from_str(lines.lines().last().unwrap_or("null")).unwrap())
@@ -92,6 +94,10 @@ fn etcd_on_one_feed_is_down_with_it_and_loses_writes_only_without_syncs() {
     assert_eq!(answer["mitigations"][0]["names"][0], "3 separate feeds");
     near(&answer["mitigations"][0]["down-hours"]["value"], -0.6);
     assert_eq!(answer["loss"]["kind"], "below");
+    let causes = answer["software"]["causes"].as_array().unwrap();
+    for kind in ["bad-store-release", "bad-setting"] {
+        assert!(causes.iter().any(|one| one["kind"] == kind && one["in-headline"] == false), "{causes:?}");
+    }
     assert!(
         answer["events"]
             .as_array()

@@ -9,6 +9,7 @@ mod document;
 mod fit;
 mod gitops;
 pub(super) mod meaning;
+pub(super) mod members;
 mod network;
 mod overlay;
 mod placement;

@@ -223,6 +223,11 @@ impl Project {
         clusters::arrange(project, arguments)
     }
 
+    /// Whether built-in clients use its servers.
+    pub fn tests_servers(&self) -> bool {
+        self.tested.is_some()
+    }
+
     /// Whether its clients use a cluster, since it has no application.
     pub fn is_cluster_alone(&self) -> bool {
         self.tested.as_ref().is_some_and(clusters::Tested::has_replicas)
@@ -360,7 +365,11 @@ fn declared(path: &Path, arguments: &Selection, notes: &mut Vec<String>) -> Resu
         let beside =
             if path.exists() { files::whole(path) } else { path.file_name().unwrap_or_default().into() };
         let beside = beside.strip_prefix(files::whole(Path::new("."))).map_or(beside.clone(), Path::to_owned);
-        return Ok((kubernetes::read(path, arguments, notes)?, beside));
+        let mut system = kubernetes::read(path, arguments, notes)?;
+        if arguments.tests_cluster {
+            kubernetes::members::unfold(&mut system, notes)?;
+        }
+        return Ok((system, beside));
     }
     let files = arguments.compose_files(path);
     let Some(first) = files.first().cloned() else { bail!(locate::no_compose_file(path)) };

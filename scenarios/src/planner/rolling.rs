@@ -4,6 +4,7 @@
 
 use super::change::{add_settings, ends, in_order, key};
 use crate::scenario::Change;
+use sim::description::{Work, Workload};
 use sim::fault::{After, Cause, Fault, GracefulStop, Inject, On, turns};
 use sim::plan::Plan;
 use sim::stack::{ADDRESS, Stack};
@@ -63,8 +64,10 @@ pub fn faults(plan: &Plan, steps: &[Step], [start_ns, end_ns]: [u64; 2]) -> Vec<
         false => Inject::GracefulStop(GracefulStop { nodes: vec![name.clone()], grace_ns: 10 * SECOND }),
     };
     // A container has its own time to stop, also beyond the fault's end.
+    // In a pipeline, messages of the old version queue up meanwhile.
+    let away = if Workload::of(&plan.settings).work == Work::Flows { 5 } else { 2 };
     let replacement =
-        |name: &str| if key(&plan.settings, role(name), "container") == "true" { 2 } else { 10 };
+        |name: &str| if key(&plan.settings, role(name), "container") == "true" { away } else { 10 };
     let mut counts = BTreeMap::new();
     let fault = |(turn, step): (u32, &Step)| {
         let (name, seconds, inject) = match step {
@@ -81,4 +84,21 @@ pub fn faults(plan: &Plan, steps: &[Step], [start_ns, end_ns]: [u64; 2]) -> Vec<
         Fault { name: format!("{name}.{count}"), start_ns, end_ns, after, shared: None, inject }
     };
     (1..).zip(steps).map(fault).collect()
+}
+
+/// The first `count` steps of a rollout and its rollback, evenly spread between two times. They wait for nothing, so they also
+/// happen among faults that leave no member healthy.
+pub(crate) fn timed(plan: &Plan, count: usize, [from_ns, to_ns]: [u64; 2]) -> Vec<Fault> {
+    let nodes = nodes(plan);
+    let lasts = |name: &&String| {
+        plan.nodes.iter().any(|node| node.name == **name && !ends(&plan.settings, &node.role))
+    };
+    let back = nodes.iter().rev().filter(lasts).cloned().map(Step::Back);
+    let steps = Vec::from_iter(nodes.iter().cloned().map(Step::Forward).chain(back).take(count));
+    let step_ns = (to_ns - from_ns) / (steps.len() as u64 + 1);
+    let at = |(number, fault): (u64, Fault)| {
+        let start_ns = from_ns + number * step_ns - step_ns / 2;
+        Fault { start_ns, end_ns: start_ns + (step_ns / 2).clamp(1, SECOND), after: None, ..fault }
+    };
+    (1..).zip(faults(plan, &steps, [from_ns, to_ns])).map(at).collect()
 }

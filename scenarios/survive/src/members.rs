@@ -183,6 +183,7 @@ impl Rehearsal {
 
 /// The user or the time limit has ended a run.
 #[derive(Debug)]
+#[non_exhaustive]
 pub struct Stopped;
 
 impl std::fmt::Display for Stopped {
@@ -215,6 +216,11 @@ fn steps(plan: &Plan) -> Vec<Step> {
     }
     // A job isn't undone by running it again.
     let lasts = |name: &String| plan.nodes.iter().any(|node| node.name == *name && !system.ends(&node.role));
-    steps.extend(nodes.into_iter().rev().filter(lasts).map(Step::Back));
+    let mut back = Vec::from_iter(nodes.into_iter().filter(lasts));
+    // In the same order, a pipeline's producers and consumers meet in the other mix of versions.
+    if system.workload.work != Work::Flows {
+        back.reverse();
+    }
+    steps.extend(back.into_iter().map(Step::Back));
     steps
 }

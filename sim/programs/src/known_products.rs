@@ -4,11 +4,13 @@
 //! [`sim::description::products`]. One whose nodes form a cluster has a `Clustering` too.
 
 mod clustering;
+mod durable;
 mod instance;
 mod jars;
 pub(crate) mod limits;
 
 pub(crate) use clustering::{Clustering, Launch, Seat};
+pub use durable::Durable;
 pub(crate) use instance::encoded;
 pub use instance::{Config, Instance, Login};
 

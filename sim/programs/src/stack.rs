@@ -260,8 +260,14 @@ impl<S: Stack> Stack for Hosting<S> {
             return rehearsing;
         }
         if client.deployment.workload().work == sim::description::Work::Flows {
+            let ready = |deployment: Arc<Deployment>| -> Task {
+                Box::pin(async move { life::all_ready(&deployment).await })
+            };
             let deployment = client.deployment.clone();
-            return judging::follow(client, Box::pin(async move { life::all_ready(&deployment).await }));
+            return Box::pin(async move {
+                crate::turns::attend(&client, || ready(deployment.clone()));
+                judging::follow(client, ready(deployment)).await;
+            });
         }
         if lessons::has_users(&client.deployment) {
             let deployment = client.deployment.clone();

@@ -84,8 +84,14 @@ pub struct Rate {
 }
 
 impl Event {
+    /// The kind of fault of an event whose outcome a model gives. It hits no place in any run.
+    pub(crate) const MODELLED: &str = "model";
+
     /// The locations among `nodes` that it can hit, all equally likely.
     pub fn places(&self, nodes: &[NodePlan]) -> Vec<Place> {
+        if self.injection.kind == Self::MODELLED {
+            return Vec::new();
+        }
         if let Some((sizes, role)) = self.sizes.as_ref().zip(whole_role(&self.injection)) {
             let number = nodes.iter().filter(|node| node.role == role).count() as u64;
             let place = |hit: u64| {

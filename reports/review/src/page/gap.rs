@@ -2,8 +2,8 @@
 //!
 //! It names its system, its units and its runs, so that it can stand alone. It is no SVG, so that long names wrap on a narrow screen.
 
-use super::{earned, unbroken};
-use crate::answer::{Answer, ClaimAnswer, Contributor, Figure};
+use super::{earned, plain, table, unbroken};
+use crate::answer::{Answer, ClaimAnswer, Contributor, EventAnswer, Figure, SoftwareCause};
 use crate::figures::{Unit, percent, two_digits};
 use crate::file::Measure;
 use crate::words::{self, TIME, YEAR, time_a_year};
@@ -37,8 +37,39 @@ pub(super) fn draw(body: &mut Markup, answers: &[Answer]) {
         for claim in claims {
             figure.element("div", &[("class", &"gap")], |panel| Panel::of(claim, answer).draw(panel));
         }
+        if answer.software.grounds.is_cluster {
+            figure.element("div", &[("class", &"gap basis")], |panel| basis(panel, answer));
+        }
         figure.leaf("figcaption", &[], unbroken(&caption(answer, answers.len())));
     });
+}
+
+/// For each cause of a cluster, what runs have shown beside what is assumed.
+fn basis(panel: &mut Markup, answer: &Answer) {
+    let assumed =
+        |per_year: f64, hours: f64| format!("{} a year, for {}", two_digits(per_year), TIME.with(hours, 2));
+    let simulated = |event: &EventAnswer| {
+        let failing = match event.down_share {
+            share if share < SHARE_LEAST => "below 1 %".to_owned(),
+            share => Unit::Percent.with(share, 2),
+        };
+        [event.name.clone(), failing, words::grounds::losses(event), assumed(event.per_year, event.hours)]
+    };
+    let modelled = |cause: &SoftwareCause| {
+        let (time, place) = (TIME.with(cause.down_hours, 2), if cause.in_headline { "in" } else { "beside" });
+        let effect =
+            format!("{}; by a model, {time} a year {place} the figure", assumed(cause.per_year, cause.hours));
+        [cause.name.clone(), "not simulated".to_owned(), "not simulated".to_owned(), effect]
+    };
+    let events = answer.events.iter().filter(|event| event.runs > 0).map(simulated);
+    let rows = events.chain(answer.software.causes.iter().map(modelled));
+    if let Some(text) = words::grounds::deciding(answer) {
+        panel.element("p", &[("class", &"about")], |line| {
+            line.prose(&format!("The answer hangs on an assumption, {text}."))
+        });
+    }
+    let heads = ["cause", "simulated: requests that fail", "simulated: confirmed writes lost", "assumed"];
+    table(panel, &heads, rows.map(|row| row.map(plain).into()));
 }
 
 fn caption(answer: &Answer, entrances: usize) -> String {
@@ -97,7 +128,15 @@ impl<'a> Panel<'a> {
         if self.is_time() { time_a_year(figure) } else { words::say(figure, Unit::Percent) }
     }
 
+    /// The same without its interval.
+    fn value(&self, figure: &Figure) -> String {
+        self.figure(figure).split(" (").next().unwrap_or_default().to_owned()
+    }
+
     fn title(&self) -> String {
+        if words::is_unproven(self.claim, self.answer) {
+            return format!("No confirmed write was lost in {}", counted(self.answer.made, "run"));
+        }
         let what = match &self.claim.promise {
             Some(kept) => {
                 format!("{}s below {}", kept.promise.per.word(), percent(kept.promise.availability))
@@ -106,15 +145,16 @@ impl<'a> Panel<'a> {
             None => format!("risk of losing data in {}", words::years(self.answer.horizon_hours)),
         };
         let (formula, simulated) = (self.claim.formula.figure.value(), &self.claim.correlated.figure);
-        let found = simulated.value().map_or_else(|| self.figure(simulated), |value| self.number(value));
+        let found = self.value(simulated);
         let factor = match (formula, simulated) {
             (Some(formula), Figure::Estimated { value, .. }) if formula > 0.0 && *value >= 2.0 * formula => {
                 format!(", {} times as much", two_digits(value / formula))
             }
             _ => String::new(),
         };
-        let formula =
-            formula.map_or("has no figure".to_owned(), |value| format!("says {}", self.number(value)));
+        let formula = formula.map_or("has no figure".to_owned(), |_| {
+            format!("says {}", self.value(&self.claim.formula.figure))
+        });
         let (first, rest) = what.split_at(1);
         format!("{}{rest}: P^N {formula}, the simulation says {found}{factor}", first.to_uppercase())
     }
@@ -131,6 +171,10 @@ impl<'a> Panel<'a> {
             )));
             line.leaf("strong", &[("class", &class)], word);
         });
+        // Its bound would only show how few runs there were. The table below has that of each cause.
+        if words::is_unproven(self.claim, self.answer) {
+            return;
+        }
         self.row(panel, ["measure", "P^N: independent failures", &self.figure(formula)], |track| {
             formula.value().into_iter().for_each(|value| self.bar(track, "by-formula", 0.0, value));
         });

@@ -29,6 +29,7 @@ pub fn sentence(claim: &ClaimAnswer, answer: &Answer) -> String {
 pub(super) fn lacking(claim: &ClaimAnswer, answer: &Answer) -> String {
     match &claim.open {
         None => String::new(),
+        Some(Open::Runs { .. }) if is_unproven(claim, answer) => String::new(),
         Some(Open::Runs { seeds, event }) => {
             // Rounded up to two digits.
             let step = 10_u64.pow(seeds.max(&10).ilog10() - 1);
@@ -67,6 +68,13 @@ pub(super) fn lacking(claim: &ClaimAnswer, answer: &Answer) -> String {
     }
 }
 
+/// Whether `claim` is about the losses of a cluster that has lost nothing, and its bound says only how few the runs were.
+pub(crate) fn is_unproven(claim: &ClaimAnswer, answer: &Answer) -> bool {
+    let Column { figure, verdict, .. } = &claim.correlated;
+    let is_open = matches!(figure, Figure::Below { seen: None, .. }) && *verdict == ClaimVerdict::Open;
+    answer.software.grounds.is_cluster && claim.measure == Measure::Loss && is_open
+}
+
 pub(super) fn result(claim: &ClaimAnswer, answer: &Answer) -> String {
     let figure = &claim.correlated.figure;
     if let Figure::None { reason } = figure {
@@ -87,6 +95,11 @@ pub(super) fn result(claim: &ClaimAnswer, answer: &Answer) -> String {
                 ))
             )
         }
+        (None, Measure::Loss) if is_unproven(claim, answer) => format!(
+            "no confirmed write was lost in {}, which are too few to prove a risk below {}",
+            counted(answer.made, "run"),
+            percent(claim.target)
+        ),
         (None, Measure::Loss) => format!(
             "the probability of losing {} within {} is {}; claimed: below {}",
             if answer.software.grounds.is_cluster { "a confirmed write" } else { "an accepted request" },
@@ -97,7 +110,7 @@ pub(super) fn result(claim: &ClaimAnswer, answer: &Answer) -> String {
         (None, Measure::Downtime) => format!(
             "{} of downtime a year in the long run; claimed: below {} ({} availability)",
             super::time_a_year(figure),
-            YEAR.with(claim.target, 3),
+            YEAR.with(claim.target, 2),
             percent(1.0 - claim.target)
         ),
     }

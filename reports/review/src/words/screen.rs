@@ -1,6 +1,6 @@
 //! The result of a review on one screen.
 
-use super::claims::{SEEDS_MAX, lacking, result};
+use super::claims::{SEEDS_MAX, is_unproven, lacking, result};
 use super::summary::{YEAR, time_a_year};
 use super::{
     SUMMARY, TIME, cell, effects, grounds, interrupted, limit, say, software, summary, table, verdict,
@@ -210,7 +210,11 @@ fn of_file(answer: &Answer) -> Vec<String> {
             let mark = if std::ptr::eq(column, &claim.correlated) { "  ← the verdict" } else { "" };
             vec![format!("  {name}"), cell(claim, column) + mark]
         };
-        let mut all = claim.columns().map(row).to_vec();
+        let bound = |event: &EventAnswer| format!("{}: {}", event.name, grounds::losses(event));
+        let mut all = match is_unproven(claim, answer) {
+            true => rows("  lost", answer.events.iter().filter(|event| event.runs > 0).map(bound)),
+            false => claim.columns().map(row).to_vec(),
+        };
         let guessed = answer.software.with_guesses.as_ref().filter(|_| is_downtime);
         all.extend(rows(
             &format!("  {}", software::GUESSED),
@@ -236,6 +240,7 @@ fn of_file(answer: &Answer) -> Vec<String> {
     }
     if !answer.has_file() {
         let all = [
+            rows("it hangs on", grounds::deciding(answer)),
             rows("rates", answer.events.iter().map(rate)),
             rows("assumed", answer.caveats.clone()),
             rows("given, but not simulated", some(software::unsimulated(answer))),

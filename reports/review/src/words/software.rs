@@ -36,7 +36,7 @@ pub(crate) fn reservation(claim: &ClaimAnswer, answer: &Answer) -> Option<&'stat
     let software = &answer.software;
     let guessed = software.with_guesses.as_ref().and_then(|all| all.verdicts.get(&claim.name));
     match () {
-        () if answer.way.is_empty() || claim.correlated.verdict != ClaimVerdict::Met => None,
+        () if answer.has_file() || claim.correlated.verdict != ClaimVerdict::Met => None,
         () if claim.measure != Measure::Loss && loss(answer).is_some() => Some(", but data is lost"),
         () if software.grounds.doubt.is_some() => Some(", but it rests on a guess"),
         () if claim.measure == Measure::Loss => None,

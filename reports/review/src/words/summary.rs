@@ -58,6 +58,9 @@ pub(crate) fn production(claim: &ClaimAnswer, answer: &Answer) -> Option<String>
 pub(crate) fn summary(claim: &ClaimAnswer, answer: &Answer) -> [String; 3] {
     let loss = match &answer.loss {
         Figure::None { reason } => reason.clone(),
+        Figure::Below { seen: None, runs, .. } if answer.software.grounds.is_cluster => {
+            format!("none in {}", sim::text::counted(*runs, "run"))
+        }
         Figure::Below { below, seen: None, .. } if *below >= CERTAIN => {
             format!(
                 "none seen, but the runs are too few to bound it for {}",

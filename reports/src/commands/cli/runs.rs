@@ -76,6 +76,10 @@ pub struct FuzzArgs {
     /// Inject faults at one moment after another: crashes and power losses at its system calls, also during recovery, clock steps and damaged files
     #[arg(long, requires = "scenarios", conflicts_with = "publish")]
     pub sweep: bool,
+    /// With --sweep: start this older file of the system, and put the faults of dense runs inside the rolling upgrade and its rollback
+    #[cfg(not(hogwash_lean))]
+    #[arg(long, value_name = "OLD", requires = "sweep", conflicts_with = "variant")]
+    pub from: Option<String>,
     /// Run each plan or stored run, then vary its seed and its faults, and compare the rate of its failure with that before your change
     #[arg(long, requires = "scenarios", conflicts_with_all = ["sweep", "shard", "publish", "variant", "exclude", "errors_for", "check_determinism", "require_coverage", "junit"])]
     pub around: bool,

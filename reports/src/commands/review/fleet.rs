@@ -4,6 +4,7 @@ use super::stated;
 use super::surveyed::Surveyed;
 use programs::cluster::{Container, Fleet, Objects, Quorum, Reason, Safeguard, Setup, Strategy, Workload};
 use review::file::{Claim, Inputs, Measure, Review};
+use review::servers::Servers;
 use sim::node::Restart;
 use std::time::Duration;
 use survive::roles::{self, Role};
@@ -89,6 +90,16 @@ pub(super) fn of_file(review: &Review) -> Fleet {
         })
     };
     fleet.objects.quorums = fleet.objects.workloads.iter().filter_map(quorum).collect();
+    fleet.with(Safeguard::Probes)
+}
+
+/// An operator replaces the members of a cluster one by one, and waits for their health.
+pub(super) fn of_clusters(servers: &Servers) -> Fleet {
+    let clusters = servers.clusters();
+    let store = |(name, count, _): &(String, u32, u32)| Workload { is_store: true, ..workload(name, *count) };
+    let mut fleet = in_series(clusters.iter().map(store).collect());
+    let quorum = |(name, _, pods)| Quorum { roles: vec![name], pods, is_enforced: false };
+    fleet.objects.quorums = clusters.into_iter().map(quorum).collect();
     fleet.with(Safeguard::Probes)
 }
 

@@ -1,6 +1,8 @@
 //! `hogwash review` of a cluster's compose file or scenario: its real servers run under the built-in client.
 
-use super::{Reviewed, Shown, file_name, folder, keep_plans, records, set_seeds, trouble};
+use super::exposures::{self, Exposed};
+use super::surveyed::Surveyed;
+use super::{Reviewed, Shown, file_name, fleet, folder, keep_plans, records, set_seeds, trouble};
 use crate::batch::progress::Progress;
 use crate::cli::ReviewArgs;
 use crate::commands::survive::{SurviveArgs, again, say};
@@ -11,10 +13,12 @@ use crate::run::words::brief;
 use crate::{compose, interrupt};
 use anyhow::{Result, bail, ensure};
 use invariants::outage::{Requests, Window};
+use programs::known_products::Instance;
 use review::batch::Batch;
 use review::failing::UNSERVED_MAX;
 use review::file::{Inputs, Safeguards};
 use review::servers::Servers;
+use review::software::Software;
 use review::study::Study;
 use scenarios::expectation::Judgement;
 use scenarios::runner::LawReport;
@@ -54,27 +58,19 @@ pub(super) fn review(
     entry: Entry,
 ) -> Result<Result<Reviewed, Exit>> {
     let (stack, mut reviewed) = (program.stack.as_ref(), Reviewed::default());
-    let mut inputs = records::inputs(arguments, &mut reviewed.sources)?;
+    let inputs = records::inputs(arguments, &mut reviewed.sources)?;
     let of_applications = key_of_applications(&inputs).or(entry.flags.hosts.map(|_| "--hosts"));
     if let Some(key) = of_applications.filter(|_| entry.is_deployed()) {
         say(program, &format!("note: because of `{key}`, this cluster is reviewed as an application"));
         return super::system::review(program, arguments, entry);
     }
     check_inputs(&inputs)?;
-    let feeds = entry.flags.zones;
-    ensure!(feeds != Some(0), "`--zones` is the number of power feeds, and must be at least 1");
-    ensure!(
-        entry.flags.hosts.is_none(),
-        "`--hosts` is for manifests: each node of a cluster has its own host"
-    );
-    let scenario = scenario(program, &entry)?;
-    records::add(&mut inputs, &planner::plan(&scenario, stack, None, 0, &[])?, &mut reviewed.sources)?;
-    let inputs =
-        inputs.with_outages_of(&Vec::from_iter(scenario.nodes.iter().map(|nodes| nodes.role.clone())));
-    let mut servers = Servers::of(&scenario, stack, &inputs, feeds)?;
+    let (mut servers, inputs) = servers(program, &entry, inputs, &mut reviewed.sources)?;
     set_seeds(arguments, &mut servers.review, true);
     let plan = servers.calm_plan(stack)?;
     crate::run::software::check_release(program, &plan)?;
+    offer_syncs(&mut servers, &plan, &programs::software(&plan, stack));
+    let software = expose(&mut servers, &inputs);
     reviewed.notes = [
         inputs.records.warnings.clone(),
         crate::run::conclusion::summary(&crate::run::software::of(&programs::software(&plan, stack))),
@@ -100,8 +96,8 @@ pub(super) fn review(
         ledger: Some(&ledger),
         stop: &stop,
     };
-    let (mut study, progress) =
-        (Study::new(review, stack)?.sharing_runs(), Shown(Progress::new(program.common.quiet)));
+    let mut study = Study::new(review, stack)?.with_software(&software).sharing_runs();
+    let progress = Shown(Progress::new(program.common.quiet));
     let runs = match arguments.seeds {
         None => study.run_in_rounds(&batch, &progress),
         Some(_) => batch.run(&study.plans(), &progress),
@@ -124,6 +120,54 @@ pub(super) fn review(
         is_interrupted: stop.load(Ordering::Relaxed),
         ..reviewed
     }))
+}
+
+/// The cluster of `entry`, and `inputs` with what its records say. `sources` gets those.
+fn servers(
+    program: &Program,
+    entry: &Entry,
+    mut inputs: Inputs,
+    sources: &mut Vec<Vec<u8>>,
+) -> Result<(Servers, Inputs)> {
+    let (stack, feeds) = (program.stack.as_ref(), entry.flags.zones);
+    ensure!(feeds != Some(0), "`--zones` is the number of power feeds, and must be at least 1");
+    ensure!(
+        entry.flags.hosts.is_none(),
+        "`--hosts` is for manifests: each node of a cluster has its own host"
+    );
+    let scenario = scenario(program, entry)?;
+    records::add(&mut inputs, &planner::plan(&scenario, stack, None, 0, &[])?, sources)?;
+    let inputs =
+        inputs.with_outages_of(&Vec::from_iter(scenario.nodes.iter().map(|nodes| nodes.role.clone())));
+    Ok((Servers::of(&scenario, stack, &inputs, feeds)?, inputs))
+}
+
+/// Offers the product's own setting by which members confirm only what is on disk, or says why it isn't tried.
+fn offer_syncs(servers: &mut Servers, plan: &Plan, software: &[programs::Software]) {
+    let (mut title, mut settings) = ("", std::collections::BTreeMap::new());
+    for role in &servers.roles {
+        let version = software.iter().find(|one| one.role == *role).and_then(|one| one.version.as_deref());
+        let durable = match Instance::of_role(&plan.settings, role).and_then(|own| own.durable(version)) {
+            Some(Ok(durable)) => durable,
+            Some(Err(why)) => return servers.assumptions.push(why),
+            None => continue,
+        };
+        title = durable.title;
+        for (key, words) in durable.appended {
+            let name = format!("{role}.{key}");
+            let own = plan.settings.get(&name).map_or("", String::as_str);
+            settings.insert(name, format!("{own} {words}").trim_start().to_owned());
+        }
+    }
+    if !settings.is_empty() {
+        servers.offer(format!("`{title}`"), "A confirmation waits for the disk.", settings);
+    }
+}
+
+/// Adds the bad releases, bad settings and poison that the clusters can get.
+fn expose(servers: &mut Servers, inputs: &Inputs) -> Software {
+    let (fleet, surveyed) = (&fleet::of_clusters(servers), &Surveyed::default());
+    servers.expose(exposures::all(Exposed { fleet, inputs, surveyed, cases: &[] }))
 }
 
 /// The first key of `inputs` that only the review of an application applies to a compose file.

@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 /// All that differs between two such versions.
+#[non_exhaustive]
 pub struct Members {
     /// The old and the new version, each alone. The old one has the secrets of both.
     pub plans: [Plan; 2],

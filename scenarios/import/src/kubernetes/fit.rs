@@ -33,6 +33,10 @@ pub(crate) struct Cluster {
 }
 
 impl Cluster {
+    pub(super) fn objects(&self) -> &Objects {
+        &self.objects
+    }
+
     pub(super) fn new(objects: Objects, Selection { hosts, zones, .. }: &Selection) -> Result<Self> {
         let usual = ZONES.max(named(&objects, |workload| &workload.zones));
         let zones = zones.unwrap_or(usual.min(hosts.unwrap_or(usual)));

@@ -7,6 +7,7 @@
 
 mod aimed;
 mod faults;
+mod rolls;
 mod style;
 mod walk;
 
@@ -126,6 +127,7 @@ impl<'a> Dense<'a> {
                 style.rate_per_s(own_per_s, load.rate_per_s, failover_ns as f64 / SECOND as f64);
         }
         let rarer = if load.clients > 0 { own_per_s / load.rate_per_s } else { 1.0 };
+        rolls::add(&mut plan, number, [from_ns, from_ns + span_ns]);
         let plan = Arc::new(plan);
         let mut faults = Faults {
             dense: self,

@@ -2,8 +2,10 @@
 
 use super::jars::Jars;
 use super::limits::Effect;
-use super::{Config, Instance, Login, Product, Protocol, file_name, is_on_host};
+use super::{Config, Durable, Instance, Login, Product, Protocol, file_name, is_on_host};
 use std::collections::BTreeMap;
+
+pub(super) type Cure = Option<Result<Durable, String>>;
 
 /// How the nodes of a product form a cluster.
 #[derive(Debug)]
@@ -20,6 +22,8 @@ pub(crate) struct Clustering {
     pub(super) client: fn(&Config) -> Result<Option<Login>, String>,
     /// Whether it is told to sync each message before it confirms it, which by default it doesn't.
     pub(super) syncs: fn(&Config) -> bool,
+    /// The change by which it would, as in [`Instance::durable`].
+    pub(super) durable: fn(&Config, Option<&str>) -> Cure,
     /// The product's release in the tag of the image with this name, if its vendor counts in another way.
     pub(crate) release: fn(&str, &str) -> Option<String>,
     /// The limits that a role can set, as `NAME=value`, each with a small value that keeps the product's promises.
@@ -40,6 +44,7 @@ impl Clustering {
         launch: |_, _| Ok(Launch::default()),
         client: |_| Ok(Some(Login::default())),
         syncs: |_| false,
+        durable: |_, _| None,
         release: |_, _| None,
         limits: &[],
         basic_limit: None,

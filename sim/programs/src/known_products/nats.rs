@@ -1,7 +1,7 @@
 //! NATS, with JetStream.
 
-use super::clustering::is_yes;
-use super::{Clustering, Config, Kind, Launch, Login, Product, Protocol, Seat};
+use super::clustering::{Cure, is_yes};
+use super::{Clustering, Config, Durable, Kind, Launch, Login, Product, Protocol, Seat};
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/sbin/nats-server",
@@ -13,7 +13,14 @@ pub(super) const PRODUCT: Product = Product {
     can_run_check: |check| !check.contains("wget"),
     titles: &["NATS"],
     version: &["nats-server", "--version"],
-    clustering: Some(&Clustering { scripts: &["/nats/run.sh"], launch, client, syncs, ..Clustering::PLAIN }),
+    clustering: Some(&Clustering {
+        scripts: &["/nats/run.sh"],
+        launch,
+        client,
+        syncs,
+        durable,
+        ..Clustering::PLAIN
+    }),
     is_only_in_clusters: true,
     ..Product::new(&super::rows::nats::ROW, Kind::Broker, Protocol::Own("nats"), "")
 };
@@ -83,6 +90,53 @@ fn syncs(config: &Config) -> bool {
     interval.is_some_and(|interval| interval.eq_ignore_ascii_case("always"))
 }
 
+/// No flag has the setting, so the server gets a copy of its file with it.
+fn durable(config: &Config, version: Option<&str>) -> Cure {
+    const TITLE: &str = "sync_interval: always";
+    const COPY: &str = "/nats-syncing.conf";
+    if syncs(config) {
+        return None;
+    }
+    let untried = |why: &str| Some(Err(format!("`{TITLE}` isn't tried, since {why}")));
+    let release =
+        Vec::from_iter(version.unwrap_or_default().split('.').map_while(|part| part.parse::<u32>().ok()));
+    if release < vec![2, 10] {
+        return untried(&format!(
+            "it needs NATS 2.10, and this is {}",
+            version.unwrap_or("an unknown release")
+        ));
+    }
+    let own = with_flags(config);
+    let text = match file(&own) {
+        None if own.command.is_empty() => format!("jetstream {{\n{TITLE}\nstore_dir: /data\n}}\n"),
+        None => format!("jetstream {{\n{TITLE}\n}}\n"),
+        Some(text) => match with_line(&text, TITLE)
+            .filter(|_| !text.contains("include ") && !text.contains("sync"))
+        {
+            Some(text) => text,
+            None => {
+                return untried("hogwash can't add it to this configuration: add it, and review that one too");
+            }
+        },
+    };
+    if config.script().is_some() || config.is_bitnami() {
+        return untried("a script starts the server: add it, and review that one too");
+    }
+    let texts = sim::text::quoted(&format!("{COPY}={}", sim::text::escape_placeholders(&text)));
+    Some(Ok(Durable { title: TITLE, appended: vec![("texts", texts), ("run", format!("--config {COPY}"))] }))
+}
+
+/// The configuration `text` with `line` in its block `jetstream`; `None` if it enables that without a block.
+fn with_line(text: &str, line: &str) -> Option<String> {
+    let is_comment =
+        |at: usize| text[..at].rsplit('\n').next().is_some_and(|before| before.contains(['#', '/']));
+    let Some((at, name)) = text.match_indices("jetstream").find(|(at, _)| !is_comment(*at)) else {
+        return Some(format!("{text}\njetstream {{\n{line}\n}}\n"));
+    };
+    let rest = text[at + name.len()..].trim_start_matches(['"', ':', '=', ' ', '\t']).strip_prefix('{')?;
+    Some(format!("{}\n{line}\n{rest}", &text[..text.len() - rest.len()]))
+}
+
 fn has_jetstream(config: &Config) -> bool {
     config.has_flag(&["-js", "--js", "-jetstream", "--jetstream"]) || config.told().contains("jetstream")
 }
@@ -127,7 +181,10 @@ fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {
         launch.add_flag("--store_dir", "/data");
     }
     let is_wanted = seat.is_open() || config.variable("NATS_ENABLE_CLUSTER").is_some_and(is_yes);
-    if is_wanted && !has_file && flag(&config, &["cluster", "routes"]).is_none() {
+    if is_wanted
+        && file(&config).is_none_or(|text| !text.contains("cluster"))
+        && flag(&config, &["cluster", "routes"]).is_none()
+    {
         for (names, value) in [
             (&["server_name", "name", "n"][..], seat.host().to_owned()),
             (&["cluster_name"], "hogwash".to_owned()),

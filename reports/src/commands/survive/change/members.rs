@@ -2,15 +2,18 @@
 
 use super::say_unusable;
 use super::versions::{by_keys, check_ambiguity, describe_both, is_same, old_arguments, without_link};
+use crate::batch::selection::Selection as Selected;
+use crate::cli::FuzzArgs;
 use crate::commands::survive::described::{Described, own_files};
 use crate::commands::survive::{SurviveArgs, again, call, despite, files, judge, open, say, say_notes, show};
 use crate::exit::Exit;
 use crate::program::Program;
 use crate::run::software;
 use crate::survive::{Rollout, Survey};
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use import::change::{Checkout, Description, Members};
 use import::{Charts, Images, Project, Selection};
+use scenarios::planner::rolling;
 use sim::description::Workload;
 use sim::plan::Plan;
 use std::path::Path;
@@ -152,6 +155,31 @@ pub(in crate::commands::survive) fn rehearse(
         exit => exit,
     };
     Ok(despite(exit, unwritten))
+}
+
+/// With `--from`, makes the one scenario of `selection` begin with that version, and have its own as a second one.
+pub(crate) fn begin_with(program: &Program, fuzz: &FuzzArgs, mut selection: Selected) -> Result<Selected> {
+    let Some(from) = &fuzz.from else { return Ok(selection) };
+    let ([file], [scenario]) = (&fuzz.scenarios[..], &mut selection.scenarios[..]) else {
+        bail!("`--from` takes one system: name its new file")
+    };
+    ensure!(
+        Path::new(from).exists(),
+        "there is no file `{from}`: a sweep takes the old version's file, and no revision"
+    );
+    let arguments = SurviveArgs { system: file.clone(), ..SurviveArgs::default() };
+    let Members { plans: [old, new], roles, unapplied, .. } =
+        read(program, &arguments, from)?.rehearsal.members;
+    if let Some(what) = unapplied.first() {
+        bail!("this difference can't be rolled out: {what}");
+    }
+    ensure!(!roles.is_empty(), "nothing differs from {from}");
+    let is_changed = |name: &String| name.rsplit_once('.').is_some_and(|(role, _)| roles.contains(role));
+    scenario.settings.retain(|name, _| !is_changed(name));
+    scenario.settings.extend(old.settings.into_iter().filter(|(name, _)| is_changed(name)));
+    scenario.secrets.extend(old.secrets);
+    rolling::declare(&mut scenario.settings, &new.settings, &roles, program.stack.as_ref());
+    Ok(selection)
 }
 
 /// The verdict if no node differs from the version `from`, apart from what is `unapplied`.

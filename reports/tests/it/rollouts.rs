@@ -1,0 +1,127 @@
+//! Clusters run as they are declared, and their changes are rolled out and back.
+#![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
+#![expect(clippy::disallowed_methods, reason = "tests run programs of the machine")]
+
+use std::process::Command;
+
+const ETCD: &str = include_str!("../files/clusters/etcd.yaml");
+const STATEFUL_SET: &str = include_str!("../files/stateful-set.yaml");
+
+/// A folder with files, in which commands run.
+struct Place(tempfile::TempDir);
+
+impl Place {
+    /// `None` if the host lacks etcd.
+    fn with(files: &[(&str, &str)]) -> Option<Self> {
+        if Command::new("etcd").arg("--version").output().is_err() {
+            crate::skip::skip("the host lacks etcd");
+            return None;
+        }
+        let folder = tempfile::tempdir().unwrap();
+        files.iter().for_each(|(name, text)| std::fs::write(folder.path().join(name), text).unwrap());
+        Some(Self(folder))
+    }
+
+    /// Asserts that hogwash ends with `code` after the words of `line`, and prints all `texts`. Returns what it prints.
+    #[track_caller]
+    fn expect(&self, line: &str, code: i32, texts: &[&str]) -> String {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+        command.args(line.split(' ')).current_dir(self.0.path()).env("HOGWASH_ENGINE", "none");
+        let output = command.output().unwrap();
+        let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        let said = Vec::from_iter(said.split_whitespace()).join(" ");
+        assert!(
+            output.status.code() == Some(code) && texts.iter().all(|text| said.contains(text)),
+            "{line}: {said}"
+        );
+        said
+    }
+}
+
+/// The file of etcd for any release, with a further `variable`.
+fn etcd_with(variable: &str) -> String {
+    ETCD.replace(":v3.5.17", ":v3").replace("  ETCD_DATA_DIR", &format!("  {variable}\n  ETCD_DATA_DIR"))
+}
+
+#[test]
+fn another_release_than_the_declared_one_gets_no_verdict() {
+    needs_programs!();
+    let Some(place) = Place::with(&[("compose.yaml", &ETCD.replace("v3.5.17", "v3.0.1"))]) else { return };
+    for verb in ["run", "fuzz", "review"] {
+        place.expect(&format!("{verb} compose.yaml"), 4, &["etcd:v3.0.1", "--host-version"]);
+    }
+}
+
+#[test]
+fn poison_that_a_client_cannot_send_is_refused() {
+    needs_programs!();
+    let Some(place) = Place::with(&[("compose.yaml", &etcd_with("A: b"))]) else { return };
+    place.expect("run compose.yaml --set workload.poison-at=10s", 2, &["can't send the poison"]);
+}
+
+#[test]
+fn a_service_answers_at_its_fixed_address() {
+    needs_programs!();
+    let scenario = r#"name = "fixed"
+duration = "3s"
+workload.clients = 0
+nodes.etcd = { run = "etcd --listen-client-urls http://172.20.0.7:2379 --advertise-client-urls http://etcd:2379", address = "172.20.0.7" }
+nodes.asks = { run = "bash -c 'until : </dev/tcp/172.20.0.7/2379; do sleep 1; done; echo reached'", once = true }
+"#;
+    let Some(place) = Place::with(&[("fixed.toml", scenario)]) else { return };
+    place.expect("run fixed.toml", 0, &[]);
+    assert!(place.expect("events latest --kind note", 0, &[]).contains("reached"));
+}
+
+#[test]
+#[ignore = "slow: it rolls a cluster of etcd several times"]
+fn a_harmful_push_is_named_and_a_harmless_one_rolls_out() {
+    needs_programs!();
+    let [old, larger, smaller] =
+        [1_500_000, 2_000_000, 1_500].map(|bytes| etcd_with(&format!("ETCD_MAX_REQUEST_BYTES: {bytes}")));
+    let files = [("old.yaml", &*old), ("larger.yaml", &*larger), ("smaller.yaml", &*smaller)];
+    let Some(place) = Place::with(&files) else { return };
+    place.expect(
+        "survive larger.yaml --from old.yaml",
+        0,
+        &["Can it roll out? yes", "Can it be rolled back? yes"],
+    );
+    place.expect(
+        "survive smaller.yaml --from old.yaml",
+        1,
+        &["Can it roll out? no", "ETCD_MAX_REQUEST_BYTES"],
+    );
+}
+
+#[test]
+#[ignore = "slow: it rolls a cluster of etcd"]
+fn a_member_that_does_not_return_stops_the_rollout() {
+    needs_programs!();
+    let [old, new] = ["100", "never"].map(|time| etcd_with(&format!("ETCD_HEARTBEAT_INTERVAL: {time}")));
+    let Some(place) = Place::with(&[("old.yaml", &old), ("new.yaml", &new)]) else { return };
+    let texts = ["Can it roll out? no", "Can it be rolled back? yes", "ETCD_HEARTBEAT_INTERVAL"];
+    let said = place.expect("survive new.yaml --from old.yaml", 1, &texts);
+    assert!(!said.contains("after etcd2-1 is replaced"), "{said}");
+    // Only a sweep that starts the new version can fail by it.
+    place.expect(
+        "fuzz new.yaml --from old.yaml --sweep --fail-fast --jobs 1 --time-limit 2min",
+        1,
+        &["never"],
+    );
+}
+
+#[test]
+#[ignore = "slow: it runs three members of etcd"]
+fn the_pods_of_a_stateful_set_form_a_cluster() {
+    needs_programs!();
+    let prepared = STATEFUL_SET.replace("chown", "cp");
+    let Some(place) = Place::with(&[("etcd.yaml", STATEFUL_SET), ("prepared.yaml", &prepared)]) else {
+        return;
+    };
+    place.expect("run prepared.yaml", 2, &["the init container `owner`"]);
+    place.expect(
+        "run etcd.yaml --set workload.draw=false",
+        0,
+        &["HELD", "store-0, store-1, store-2: the host's etcd"],
+    );
+}

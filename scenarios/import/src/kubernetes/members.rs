@@ -1,0 +1,113 @@
+//! Makes each pod of a cluster product's StatefulSet a container of its own, so that it is tested as a compose file's is.
+//!
+//! The pods keep their names, variables, files and volumes. No kubelet runs: a container restarts by itself, and has no probes.
+
+use crate::model::{Container, Restart, System};
+use anyhow::{Result, ensure};
+use programs::cluster::{self, Field, Kind, Objects, Stage, Workload};
+
+/// Replaces the manifests of `system` by the members of their clusters, if they have any.
+///
+/// # Errors
+/// If an init container, which wouldn't run, prepares files for a server.
+pub(crate) fn unfold(system: &mut System, notes: &mut Vec<String>) -> Result<()> {
+    let Some(objects) = system.cluster.as_ref().map(super::Cluster::objects) else { return Ok(()) };
+    let (mut members, mut kept) = (Vec::new(), Vec::new());
+    for workload in objects.workloads.iter().filter(|one| one.kind == Kind::StatefulSet) {
+        let program = |role: &str| system.containers.iter().find(|one| one.name == role);
+        let server = |own: &cluster::Container| {
+            let mut server = program(&own.role).filter(|_| own.stage == Stage::Main)?.clone();
+            crate::clusters::recognize(&mut server);
+            server.product.map(|_| server)
+        };
+        let Some((own, server)) = workload.containers.iter().find_map(|own| Some((own, server(own)?))) else {
+            continue;
+        };
+        for init in
+            workload.containers.iter().filter(|one| one.stage == Stage::Init && !one.empty_dirs.is_empty())
+        {
+            let words =
+                program(&init.role).into_iter().flat_map(|it| it.entrypoint.iter().chain(&it.command));
+            // A server here may write to all its folders.
+            let sets_owner = words.flatten().any(|word| word.contains("chown"));
+            ensure!(
+                sets_owner,
+                "the init container `{}` of {} prepares files for the server, and no init container runs in the test of a cluster: \
+                 mount those files from a ConfigMap",
+                init.name,
+                workload.name
+            );
+        }
+        // The Services lead to the first container.
+        let ports = program(&workload.role).map(|first| first.ports.clone()).unwrap_or_default();
+        let server = Container { ports, ..server };
+        for index in 0..workload.replicas {
+            members.push(pod(objects, (workload, own), &server, index, members.len()));
+        }
+        kept.push(own.role.clone());
+    }
+    if members.is_empty() {
+        return Ok(());
+    }
+    let others = Vec::from_iter(
+        system.containers.iter().map(|one| one.name.clone()).filter(|name| !kept.contains(name)),
+    );
+    notes.push(
+        "each pod of the cluster has its own host, restarts by itself, and has no probes or hooks".to_owned(),
+    );
+    notes.extend(
+        (!others.is_empty()).then(|| {
+            format!("left out, since only the cluster is tested: {}", crate::notes::some_of(&others))
+        }),
+    );
+    system.workload.retain(|(key, _)| key != crate::outside::KEY);
+    (system.containers, system.cluster) = (members, None);
+    Ok(())
+}
+
+/// The `server` of the pod with this `index` in its workload, and this `number` among all.
+fn pod(
+    objects: &Objects,
+    (workload, own): (&Workload, &cluster::Container),
+    server: &Container,
+    index: u32,
+    number: usize,
+) -> Container {
+    let (mut pod, name) = (server.clone(), format!("{}-{index}", workload.name));
+    let address = format!("10.244.0.{}", number + 2);
+    for (variable, field) in &own.fields {
+        let value = match field {
+            Field::Name | Field::Host => name.clone(),
+            Field::Index => index.to_string(),
+            Field::Address | Field::HostAddress => {
+                pod.deployment.rules.addresses = vec![address.clone()];
+                address.clone()
+            }
+        };
+        let words = pod.entrypoint.iter_mut().chain(&mut pod.command).flatten();
+        for text in pod.environment.values_mut().chain(words) {
+            *text = text.replace(&format!("$({variable})"), &value);
+        }
+    }
+    let selects = |service: &&cluster::Service| {
+        service.roles.contains(&workload.role) && ["", &name].contains(&service.pod.as_str())
+    };
+    let services = objects.services.iter().filter(selects).map(|service| service.name.clone());
+    let short =
+        services.chain((!workload.subdomain.is_empty()).then(|| format!("{name}.{}", workload.subdomain)));
+    let namespace = &workload.namespace;
+    let ends = [
+        String::new(),
+        format!(".{namespace}"),
+        format!(".{namespace}.svc"),
+        format!(".{namespace}.svc.cluster.local"),
+    ];
+    pod.aliases = short
+        .flat_map(|short| ends.clone().map(|end| format!("{short}{end}")))
+        .chain([name.clone()])
+        .collect();
+    (pod.deployment.replicas, pod.deployment.rules.restart) = (1, Restart::Always);
+    pod.deployment.rules.stop_grace = Some(std::time::Duration::from_secs(workload.grace_seconds.into()));
+    pod.deployment.hostname = Some(name.clone());
+    Container { name, ..pod }
+}
