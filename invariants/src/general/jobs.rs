@@ -1,5 +1,6 @@
 //! `jobs`: an acknowledged job gets done, as its client or its worker sees it. Where a queue records its log, `delivery` judges.
 
+use super::late;
 use crate::ids::IdSet;
 use crate::names::{Names, Stamp};
 use crate::tolerances::{IN_FLIGHT_NS, SERVED_WITHIN_NS, UNANSWERED_NS};
@@ -17,12 +18,27 @@ pub const LAW: Law = Law {
     needs: "an acknowledged job, and a client or worker that prints `done`, `receive` or `give-up`",
     survives: &[],
     make: |plan| {
-        Box::new(Jobs { names: Names::of(plan), seen: Seen::default(), violations: Violations::default() })
+        let starts_within_ns =
+            if plan.network.drain_after_retransmissions { RETRANSMITS_WITHIN_NS } else { 0 };
+        Box::new(Jobs {
+            names: Names::of(plan),
+            drain_ns: plan.drain_ns.saturating_add(starts_within_ns),
+            overdue: None,
+            seen: Seen::default(),
+            violations: Violations::default(),
+        })
     },
 };
 
+/// TCP's longest pause. A drain that counts from the last retransmission may begin this late.
+const RETRANSMITS_WITHIN_NS: u64 = 120_000_000_000;
+
 struct Jobs {
     names: Names,
+    /// How long after the faults the drain ends at the latest.
+    drain_ns: u64,
+    /// Once it has ended: when that was, and the jobs that had had enough time by then.
+    overdue: Option<(u64, BTreeSet<Id>)>,
     seen: Seen,
     violations: Violations,
 }
@@ -95,9 +111,30 @@ impl Seen {
 }
 
 impl Jobs {
+    /// Notes the overdue jobs if the run goes on after its drain at `now_ns`.
+    fn pass_time(&mut self, now_ns: u64) {
+        let end_ns = self.seen.healed_ns.map(|healed_ns| healed_ns.saturating_add(self.drain_ns));
+        if let Some(end_ns) = end_ns.filter(|end_ns| *end_ns < now_ns && self.overdue.is_none()) {
+            let lost = self.seen.open.iter().filter(|(_, job)| self.seen.is_lost(job, end_ns));
+            self.overdue = Some((end_ns, lost.map(|(id, _)| *id).collect()));
+        }
+    }
+
+    /// Job `id` ends with `event`.
+    fn end(&mut self, event: &Event, id: Id, is_reported: bool) {
+        self.seen.end(event.at_ns, id, is_reported);
+        let Some((end_ns, overdue)) = &mut self.overdue else { return };
+        if overdue.remove(&id) {
+            let by = readable(event.at_ns - *end_ns);
+            let message = format!("job {id} was done, but late by {by}; if that is fine, raise `drain`");
+            self.violations.add(event.at_ns, late::SHAPE, Some(id), message, self.names.line(event));
+        }
+    }
+
     fn judge(&mut self, at_ns: u64) {
         for (id, job) in &self.seen.open {
-            if self.seen.is_lost(job, at_ns) {
+            let is_overdue = self.overdue.as_ref().is_some_and(|(_, overdue)| overdue.contains(id));
+            if is_overdue || self.seen.is_lost(job, at_ns) {
                 let message = format!(
                     "job {id} was acknowledged at {}, but never done",
                     readable(job.acknowledged.at_ns)
@@ -113,6 +150,7 @@ impl Jobs {
 
 impl Invariant for Jobs {
     fn observe(&mut self, event: &Event) {
+        self.pass_time(event.at_ns);
         let seen = &mut self.seen;
         match event.fact {
             _ if seen.has_queue => {}
@@ -122,9 +160,9 @@ impl Invariant for Jobs {
             }
             Fact::Acknowledge { id } => seen.watched += u64::from(seen.early.remove(&id)),
             Fact::Healed {} => seen.healed_ns = Some(event.at_ns),
-            Fact::Done { id } => seen.end(event.at_ns, id, true),
+            Fact::Done { id } => self.end(event, id, true),
             Fact::Receive { id, .. } | Fact::Refuse { id, .. } | Fact::Written { id } => {
-                seen.end(event.at_ns, id, false)
+                self.end(event, id, false)
             }
             Fact::GiveUp { id } => {
                 if let Some(job) = seen.open.remove(&id) {

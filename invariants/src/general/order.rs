@@ -274,14 +274,12 @@ impl Invariant for Order {
         !self.violations.is_empty()
     }
 
-    fn remark(&self) -> Option<String> {
-        let late = sim::text::counted(self.messages.retaken, "message");
-        (self.messages.retaken > 0)
-            .then(|| format!("{late} came out of order, after a delivery to a pull whose answer was lost"))
-    }
-
     fn finish(self: Box<Self>) -> Outcome {
         let exercised = self.compared + self.messages.compared;
-        Outcome { violations: self.violations.into_vec(), exercised, unknown: None }
+        let unknown = (self.messages.retaken > 0).then(|| {
+            let late = sim::text::counted(self.messages.retaken, "message");
+            format!("{late} came out of order, which a pull whose answer was lost may explain")
+        });
+        Outcome { violations: self.violations.into_vec(), exercised, unknown }
     }
 }

@@ -1,12 +1,33 @@
 //! The places where only a guess makes an outcome mild or right. A bug looks just the same there, so they are not judged.
 
+use super::difference::number;
 use super::evidence::are_other_words;
-use super::mask::VOLATILE;
+use super::mask::{self, Mask, VOLATILE};
 use super::oracle::ANSWERS;
-use super::{Change, Comparison, Difference, Disturbance, Mismatch, Outcome, Part, Reason, Value, accepting};
+use super::{
+    Change, Comparison, Difference, Disturbance, Mismatch, Outcome, Part, Reason, Value, accepting, label,
+};
 use crate::damage::Damage;
+use std::collections::BTreeSet;
+
+/// A number below this is no time since 1970.
+const COUNT_MAX: f64 = 1e9;
 
 impl Comparison {
+    /// The fields with counts or amounts that differ between the references too, such as a counter in memory. They are masked like
+    /// times and IDs, so a wrong value there passes.
+    pub fn masked_numbers(&self) -> BTreeSet<String> {
+        let repeats = || self.trial.references.iter().flat_map(|one| &one.repeats);
+        let is_number = |place: &(&Part, &str)| {
+            let all = repeats().flat_map(|repeat| mask::fields(&repeat.entries));
+            let mut values = all.filter(|(own, _)| own == place).map(|(_, value)| number(Some(value)));
+            values.all(|value| value.is_some_and(|value| value.abs() < COUNT_MAX))
+        };
+        let hidden = Mask::of(self.trial.references.iter()).hidden(&self.trial.observed.entries);
+        let name = |(part, path): (&Part, &str)| format!("{} in {}", label(path), part.name());
+        hidden.into_iter().filter(is_number).map(name).collect()
+    }
+
     /// The doubts about an outcome with these `differences`, of which none fails.
     pub(super) fn doubts(&self, differences: &[Difference]) -> Vec<Difference> {
         let of_rows = differences.iter().filter_map(|one| {

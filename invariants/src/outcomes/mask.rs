@@ -74,6 +74,14 @@ impl<'a> Mask<'a> {
         Self { stable }
     }
 
+    /// The places whose values it hides in `entries`.
+    pub(super) fn hidden<'b>(&self, entries: &'b [Entry]) -> BTreeSet<Place<'b>> {
+        let is_hidden = |(place, value): &(Place<'_>, &str)| {
+            self.stable.get(place).is_some_and(|stable| !stable.contains(value))
+        };
+        fields(entries).filter(is_hidden).map(|(place, _)| place).collect()
+    }
+
     pub(super) fn apply(&self, entries: &[Entry]) -> Parts {
         let mut parts = Parts::new();
         for entry in entries {
@@ -95,9 +103,11 @@ impl<'a> Mask<'a> {
 }
 
 fn values(outcome: &Outcome) -> BTreeSet<(Place<'_>, &str)> {
-    let fields =
-        outcome.entries.iter().flat_map(|entry| entry.fields.iter().map(move |field| (entry, field)));
-    fields
-        .filter_map(|(entry, (path, value))| Some(((&entry.part, path.as_str()), value.as_deref()?)))
-        .collect()
+    fields(&outcome.entries).collect()
+}
+
+/// The values of `entries` that aren't null.
+pub(super) fn fields(entries: &[Entry]) -> impl Iterator<Item = (Place<'_>, &str)> {
+    let fields = entries.iter().flat_map(|entry| entry.fields.iter().map(move |field| (entry, field)));
+    fields.filter_map(|(entry, (path, value))| Some(((&entry.part, path.as_str()), value.as_deref()?)))
 }

@@ -179,6 +179,7 @@ pub(super) fn caveats(plan: &Plan, start: &Start, answers: &[Answer]) -> Vec<Str
             .map(|names| format!("nothing restarts {names}: after a stop or power loss, `back after` counts from a start by hand")),
         names(&|role| entrances.contains(&role.name) && role.nodes.len() > 1 && !role.is_store() && !survive::cluster::is_cluster(plan))
             .map(|names| format!("clients ask each {names} in turn, without a load balancer that avoids a failed one")),
+        survive::answer::masked_numbers(answers.iter().flat_map(|answer| &answer.masked)).map(|what| format!("not judged: {what}")),
         start.costs.profile.as_ref().filter(|_| survive::costs::are_charged(plan)).map(|(_, path)| format!("requests and restarts take the CPU time in {}", path.display())),
         (!survive::costs::are_charged(plan) && !stand_ins::replace_application(plan, &start.usage) && roles.iter().all(|role| role.is_program && role.start_ns.is_none())).then(|| {
             "computing takes almost no simulated time: load can't exhaust a CPU, and programs start at once unless `--set ROLE.start=4s`"

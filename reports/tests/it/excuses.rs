@@ -66,19 +66,25 @@ fn no_fault_restarts_a_silent_replica_until_it_answers() {
 #[test]
 fn a_run_uses_its_drain_for_acknowledged_jobs() {
     needs_programs!();
-    let jobs = |then: &str, keys: &str| {
+    let jobs_with = |workload: &str, then: &str, keys: &str| {
         let scenario = format!(
             r#"duration = "3s"
 drain = "30s"
-[nodes.worker]
+{workload}[nodes.worker]
 {keys}
 run = ["sh", "-c", '''say() {{ for fact in $2; do printf '\173"fact": "%s", "id": %s\175\n' $fact $1; done; }}
   sleep 1; say 1 'submit acknowledge done'; say 2 'submit acknowledge'; {then}''']"#
         );
         run(&scenario).1["jobs"].as_str().unwrap().to_owned()
     };
+    let jobs = |then: &str, keys: &str| jobs_with("", then, keys);
     assert_eq!(jobs("sleep 20; say 2 done; sleep 99", ""), "held");
-    assert_eq!(jobs("sleep 99", ""), "violated");
+    assert_eq!(jobs("sleep 999", ""), "violated");
+    // Only the long wait sees that it is late, and not lost.
+    let accepted = "[workload]\naccept = 'jobs: late'\n";
+    assert_eq!(jobs_with(accepted, "sleep 60; say 2 done; sleep 999", ""), "held");
+    assert_eq!(jobs_with(accepted, "sleep 999", ""), "violated");
+    assert_eq!(jobs("sleep 60; say 2 done; sleep 999", ""), "violated");
     // Nobody is left to report the end.
     assert_eq!(jobs("true", "once = true"), "undecided");
 }

@@ -276,6 +276,9 @@ pub struct Answer {
     /// Those of them that were seen, and that only the team can judge.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub doubts: Vec<String>,
+    /// The fields whose numbers aren't compared, since they differ between runs without faults.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub masked: Vec<String>,
     /// Whether it has failed in a screening, and no run of its own has confirmed that yet.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_unconfirmed: bool,
@@ -306,6 +309,14 @@ pub struct Tried {
     /// The change as a patch of the manifests, if it helps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub patch: Option<String>,
+}
+
+/// A sentence about the [`masked`](Answer::masked) fields of some answers, if they have any.
+pub fn masked_numbers<'a>(fields: impl IntoIterator<Item = &'a String>) -> Option<String> {
+    let fields =
+        Vec::from_iter(std::collections::BTreeSet::from_iter(fields.into_iter().map(String::as_str)));
+    let list = sim::text::harmless(&fields.join(", "));
+    (!fields.is_empty()).then(|| format!("the numbers that differ even between runs without faults: {list}"))
 }
 
 impl Answer {

@@ -10,6 +10,7 @@ mod conditions;
 mod diff;
 mod edits;
 mod renames;
+mod replaced;
 mod sides;
 mod tally;
 mod tokens;

@@ -43,9 +43,10 @@ impl Broker for Connection {
             .map(|position| Place { position, replica: self.0.node.clone() }))
     }
 
-    /// Redis delivers nothing again by itself: a consumer claims what has waited too long.
+    /// Redis delivers nothing again by itself: a consumer claims what has waited too long. Redis measures that by a wall
+    /// clock that a fault may have set back, so after the faults, the consumer claims all that it has left.
     async fn fetch(&mut self) -> Result<Option<Delivery>, Trouble> {
-        let idle = REDELIVER_AFTER.as_millis().to_string();
+        let idle = if sim::fault::are_over() { 0 } else { REDELIVER_AFTER.as_millis() }.to_string();
         let claimed =
             self.0.values(&["XAUTOCLAIM", QUEUE, GROUP, CONSUMER, &idle, "0", "COUNT", "1"]).await?;
         if let Some(delivery) = delivery(&claimed, true) {

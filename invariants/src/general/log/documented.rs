@@ -1,14 +1,12 @@
 //! The losses that a product's manual allows, and the messages that each of them may take.
 
 use super::state::Log;
-use super::upsets::Upsets;
+use super::upsets::{DEPOSED_WITHIN_NS, Upsets};
 use sim::history::{Entry, Event, Fact, Id, NodeIndex, Risk};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A broker may hold a message for this long before it writes it, and an answer may be on its way for as long.
 const SLACK_NS: u64 = 1_000_000_000;
-/// After a fault, a deposed leader may confirm messages for this long.
-const DEPOSED_WITHIN_NS: u64 = 15_000_000_000;
 
 /// A node has lost what it wrote between these times.
 struct Loss {

@@ -1,7 +1,7 @@
 //! The rules for reads of a log while clients write.
 
 use super::state::{Log, Message, Sighting};
-use super::upsets::Upsets;
+use super::upsets::{Asked, Upsets};
 use super::{Anomaly, Case};
 use sim::duration_text::readable;
 use sim::history::{Entry, Event, Fact, Lag};
@@ -60,14 +60,21 @@ impl Scan {
         }
     }
 
-    /// Whether a new leader or a restart may have set the answering replica back.
-    fn is_upset(&self, upsets: &Upsets) -> bool {
-        self.lag != Lag::None && upsets.covers(self.event.at_ns)
+    /// Whether a new leader or a restart may have set the answering replica back to before `known_ns`.
+    fn is_upset(&self, known_ns: u64, log: &Log, upsets: &Upsets) -> bool {
+        let asked =
+            Asked { follower: self.follower(), asked_ns: self.asked_ns, answered_ns: self.event.at_ns };
+        self.lag != Lag::None && log.may_lack(known_ns, asked, upsets)
     }
 
     /// Whether the answering replica needn't know what has happened at `at_ns`.
-    fn may_miss(&self, at_ns: u64, upsets: &Upsets) -> bool {
-        self.is_upset(upsets) || self.lag == Lag::Follower && self.asked_ns < at_ns + FOLLOWS_WITHIN_NS
+    fn may_miss(&self, at_ns: u64, log: &Log, upsets: &Upsets) -> bool {
+        self.is_upset(at_ns, log, upsets)
+            || self.lag == Lag::Follower && self.asked_ns < at_ns + FOLLOWS_WITHIN_NS
+    }
+
+    fn follower(&self) -> Option<&str> {
+        (self.lag == Lag::Follower).then_some(&self.replica)
     }
 
     fn words(&self, queue: &str) -> String {
@@ -90,13 +97,15 @@ impl Log {
         if !scan.positions.contains(&position) {
             // A follower that hasn't got as far begins at its own end.
             let known_ns = self.positions.get(&position)?.stamp.at_ns;
-            let is_excused = scan.is_upset(upsets) || position < from && scan.may_miss(known_ns, upsets);
+            let is_excused = scan.is_upset(known_ns, self, upsets)
+                || position < from && scan.may_miss(known_ns, self, upsets);
             let message = format!("{} asks for position {from}, and gets {position}", read());
             let evidence = vec![scan.event.clone()];
             return (!is_excused).then_some(Case { anomaly: Anomaly::Strayed, id, message, evidence });
         }
-        let removal =
-            message.removal_before(position, scan.asked_ns).filter(|it| !scan.may_miss(it.at_ns, upsets))?;
+        let removal = message
+            .removal_before(position, scan.asked_ns)
+            .filter(|it| !scan.may_miss(it.at_ns, self, upsets))?;
         let message =
             format!("message {id} was removed at {}, but {} gets it", readable(removal.at_ns), read());
         Some(Case {
@@ -120,9 +129,9 @@ impl Log {
         // A replica that has a later message isn't merely behind.
         let before = inside().min().and_then(|first| owed(from, first.checked_sub(1)?));
         let after = || {
-            let own = (scan.lag == Lag::Follower).then_some(scan.replica.as_str());
-            let reached = self.reach.before(scan.asked_ns, own).filter(|_| !scan.is_upset(upsets))?;
+            let reached = self.reach.before(scan.asked_ns, scan.follower())?;
             owed(inside().max().map_or(Some(from), |last| last.checked_add(1))?, to.min(reached))
+                .filter(|seen| !scan.is_upset(seen.stamp.at_ns, self, upsets))
         };
         let seen = before.or_else(after)?;
         let (Entry { position, id, .. }, how, read) = (seen.entry, seen.words(), scan.words(&self.name));

@@ -1,7 +1,7 @@
 //! What is known of one log: its messages, and what replicas have said about them.
 
 use super::reads::{Reach, Scan};
-use super::upsets::Upsets;
+use super::upsets::{Asked, Upsets};
 use super::writes::Condition;
 use super::{Anomaly, Case};
 use crate::names::Stamp;
@@ -174,6 +174,11 @@ impl Log {
 
     /// Reads an `event` that is about one message.
     fn change(&mut self, event: &Event, upsets: &Upsets) {
+        // A former leader may refuse what the new one does.
+        let asked = Asked { follower: None, asked_ns: event.at_ns, answered_ns: event.at_ns };
+        if matches!(event.fact, Fact::Retain { .. }) && self.may_be_outdated(asked, upsets) {
+            return;
+        }
         let Some(message) = super::message_of(&event.fact).and_then(|id| self.messages.get_mut(&id)) else {
             return;
         };
@@ -194,8 +199,7 @@ impl Log {
                 (message.removable_ns, message.removed) =
                     (message.removable_ns.or(Some(0)), Some(event.clone()));
             }
-            // A former leader may refuse what the new one does.
-            Fact::Retain { .. } if !upsets.covers(event.at_ns) => message.removable_ns = None,
+            Fact::Retain { .. } => message.removable_ns = None,
             Fact::Consume { handled, .. } => {
                 (message.consumed, message.is_handled) =
                     (Some(event.clone()), message.is_handled || *handled);

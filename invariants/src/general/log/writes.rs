@@ -1,7 +1,7 @@
 //! The rules for conditions, atomic batches and refusals.
 
 use super::state::{Log, Message, Sighting};
-use super::upsets::Upsets;
+use super::upsets::{Asked, Upsets};
 use super::{Anomaly, Case};
 use sim::duration_text::readable;
 use sim::history::{Event, Fact, Ground, Id, Lag};
@@ -147,7 +147,9 @@ impl Log {
 
     fn false_reason(&self, id: Id, refusal: &Event, upsets: &Upsets) -> Option<(String, Option<Event>)> {
         let (message, at_ns) = (self.messages.get(&id)?, refusal.at_ns);
-        let (asked_ns, is_upset) = (message.published_ns, upsets.covers(at_ns));
+        let asked_ns = message.published_ns;
+        let asked = Asked { follower: None, asked_ns, answered_ns: at_ns };
+        let is_upset = self.may_be_outdated(asked, upsets);
         match refusal.fact {
             Fact::Mismatch { last, lag, .. } if lag == Lag::None || !is_upset => {
                 let condition = message.condition.as_ref()?;
@@ -158,7 +160,8 @@ impl Log {
                 let reached = self.reach.before(asked_ns, None);
                 let is_earlier = |other: &Sighting| Some(other.entry.position) <= reached;
                 let (why, proof) = self.disproof(&condition.subject, last, [asked_ns, at_ns], is_earlier)?;
-                Some((format!("since {claim}, but {why}"), proof))
+                let is_new = proof.as_ref().is_some_and(|it| self.may_lack(it.at_ns, asked, upsets));
+                (lag == Lag::None || !is_new).then(|| (format!("since {claim}, but {why}"), proof))
             }
             Fact::Reject { ground: Ground::Contention, .. } if !is_upset => {
                 let subject = &message.condition.as_ref()?.subject;

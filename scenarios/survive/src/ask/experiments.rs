@@ -124,7 +124,8 @@ fn judged(comparison: &Comparison, unasked: Answer) -> Answer {
     let answer = Answer { back_ns: Some(0), is_back_in_time: true, requests, is_aftermath, ..unasked };
     let verdict = comparison.verdict();
     let unseen = Vec::from_iter(verdict.iter().flat_map(Verdict::unseen));
-    let answer = Answer { doubts: verdict.iter().flat_map(Verdict::doubts).collect(), ..answer };
+    let doubts = verdict.iter().flat_map(Verdict::doubts).collect();
+    let answer = Answer { doubts, masked: Vec::from_iter(comparison.masked_numbers()), ..answer };
     let answer = match verdict {
         Some(mut verdict) if verdict.is_finding() => {
             if crate::released::was_accepted(&answer.id, comparison) {

@@ -14,7 +14,8 @@ pub(super) struct Diff {
     pub(super) added: BTreeSet<usize>,
     /// For each deletion, the nearest line of the same block, and whether a whole block is gone, such as a function.
     pub(super) gaps: BTreeMap<usize, bool>,
-    /// Those of them where single statements or decorators are gone, and haven't only moved.
+    /// Those of them where single statements or decorators are gone, and haven't only moved. Also the lines that
+    /// [replace](super::replaced) a call or a decorator.
     pub(super) removals: BTreeSet<usize>,
 }
 

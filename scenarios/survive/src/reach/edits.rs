@@ -3,13 +3,14 @@
 
 use super::conditions::{self, Condition};
 use super::diff::{Diff, comment_signs};
-use super::{Obstacle, Reach, Unmeasured};
+use super::{Obstacle, Reach, Unmeasured, replaced};
 use crate::lines::installed;
 use import::change::{ChangedFile, Compiled, differing};
 use invariants::outcomes::ACCEPT;
 use programs::stacks::coverage::{Coverage, Runtime, Source};
 use sim::fault::FilePattern;
 use sim::plan::Plan;
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
@@ -46,6 +47,15 @@ fn nodes(plan: &Plan, roles: &BTreeSet<String>) -> BTreeSet<usize> {
 }
 
 impl Edit {
+    fn is_written_by_team(&self) -> bool {
+        !self.source.is_library && !self.is_minified
+    }
+
+    /// The old and the new version.
+    fn texts(&self) -> [Cow<'_, str>; 2] {
+        [&self.before, &self.source.content].map(|bytes| String::from_utf8_lossy(bytes))
+    }
+
     /// Whether a program runs only what a compiler makes of it.
     pub(super) fn is_compiled(&self) -> bool {
         self.runtime == Runtime::Go || self.runtime == Runtime::Node && !self.file.ends_with("js")
@@ -139,6 +149,7 @@ impl Edits {
             }
         }
         edits.limit();
+        edits.note_replaced();
         edits
     }
 
@@ -193,14 +204,20 @@ impl Edits {
         Ok(())
     }
 
+    /// Counts the replaced calls and decorators among the removals.
+    fn note_replaced(&mut self) {
+        let mut own = Vec::from_iter(self.watched.iter_mut().filter(|edit| edit.is_written_by_team()));
+        let texts = Vec::from_iter(own.iter().map(|edit| edit.texts()));
+        let files = own.iter().zip(&texts).map(|(edit, [old, new])| (edit.runtime, [&**old, &**new]));
+        for (index, line) in replaced::lines(&Vec::from_iter(files)) {
+            own[index].diff.removals.insert(line);
+        }
+    }
+
     /// The team's files that lose a condition. `old` is the plan of the old version.
     pub(super) fn old_files(&self, old: &Plan) -> Vec<OldFile> {
-        let own =
-            Vec::from_iter(self.watched.iter().filter(|edit| !edit.source.is_library && !edit.is_minified));
-        let texts =
-            Vec::from_iter(own.iter().map(|edit| {
-                [&edit.before, &edit.source.content].map(|bytes| String::from_utf8_lossy(bytes))
-            }));
+        let own = Vec::from_iter(self.watched.iter().filter(|edit| edit.is_written_by_team()));
+        let texts = Vec::from_iter(own.iter().map(|edit| edit.texts()));
         let files = own.iter().zip(&texts).map(|(edit, [old, new])| (edit.runtime, [&**old, &**new]));
         let mut lost = BTreeMap::<usize, Vec<Condition>>::new();
         for (index, condition) in conditions::lost(&Vec::from_iter(files)) {

@@ -130,8 +130,9 @@ impl Reach {
     pub(crate) fn removals(&self) -> Option<String> {
         let places = some(self.removed.iter().map(|one| format!("{}:{}", one.file, one.line)), RANGES_MAX[1]);
         let why = "if that was a check, add a request that it refuses";
-        (!places.is_empty())
-            .then(|| format!("what the code was for that is removed at {}; {why}", places.join(", ")))
+        (!places.is_empty()).then(|| {
+            format!("what the code was for that is removed or replaced at {}; {why}", places.join(", "))
+        })
     }
 
     /// Lists with their titles, each of `most` items at most.

@@ -104,7 +104,7 @@ impl Summary {
         let (fatal, mild): (Vec<_>, Vec<_>) =
             crate::finding::findings(failures).into_iter().partition(|finding| finding.severity.fails());
         let doubts = || worse.iter().flat_map(|tally| &tally.doubts);
-        let mut removals = None;
+        let mut unseen = Vec::new();
         let Some((_, first)) = self.answers.iter_mut().find(|(label, _)| label == ROLLS_OUT) else { return };
         if let Some(finding) = fatal.first().filter(|_| !first.starts_with("no.")) {
             *first = format!("no. {}", finding.headline);
@@ -114,9 +114,10 @@ impl Summary {
             self.scope
                 .extend(worse.as_ref().is_some_and(Tally::is_open).then_some(Qualification::WithoutFaults));
             self.scope.extend(doubts().next().map(|_| Qualification::NotJudged));
-            removals = reach.removals();
+            unseen.extend(reach.removals());
+            unseen.extend(crate::answer::masked_numbers(worse.iter().flat_map(|tally| &tally.masked)));
         }
-        let open = doubts().map(|(why, question)| format!("if {question}: {why}")).chain(removals);
+        let open = doubts().map(|(why, question)| format!("if {question}: {why}")).chain(unseen);
         self.answers.extend(open.map(|line| (NOT_JUDGED.to_owned(), sim::text::harmless(&line))));
         self.answers.extend(mild.iter().map(|finding| (WARNING.to_owned(), finding.headline.clone())));
         self.reach = reach;

@@ -10,6 +10,7 @@ use anyhow::Result;
 impl Work<'_, '_> {
     /// Adds the doubts of the new version's `answer` to the result, unless the old version has them in the same question.
     pub(super) fn name_doubts(&mut self, question: &Question, answer: &Answer) -> Result<()> {
+        self.tally.masked.extend(answer.masked.iter().cloned());
         let mut new =
             Vec::from_iter(answer.doubts.iter().filter(|why| !self.tally.doubts.contains_key(*why)));
         if new.is_empty() || self.is_decided() {

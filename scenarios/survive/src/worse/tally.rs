@@ -3,7 +3,7 @@
 use crate::answer::Answer;
 use serde::{Deserialize, Serialize};
 use sim::text::counted;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Whether a change makes anything worse.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +33,9 @@ pub struct Tally {
     /// The new places that only the team can judge, in words, each with the first question that has shown it.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub doubts: BTreeMap<String, String>,
+    /// The fields whose numbers aren't compared, since they differ between runs without faults.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub masked: BTreeSet<String>,
     /// The number of those whose harm the old version has too.
     pub known: usize,
     /// The number of those that have lost a part of their harm. Where none is left, the old version isn't asked.

@@ -169,7 +169,7 @@ impl Connection {
             Ok(_) => messages::confirm_removal(id),
             Err(error) if Self::is_own() && is_not_found(&error) => {
                 messages::reject_removal(id);
-                self.record_read(position..=position, Vec::new(), asked, Lag::Leader);
+                self.record_read(position..=position, Vec::new(), asked, None);
             }
             Err(error) => return Err(Trouble::unavailable(description(&error))),
         }

@@ -17,16 +17,18 @@ const REPLAYED_MOST: usize = 50;
 const REPLAY_TIME: Duration = Duration::from_millis(500);
 
 impl Connection {
-    /// Records that a request at `asked` has got these `entries` as all within `positions`.
+    /// Records that a request at `asked` has got these `entries` as all within `positions`, from the leader or a `follower`.
     pub(super) fn record_read(
         &self,
         positions: RangeInclusive<u64>,
         entries: Vec<Entry>,
         asked: Instant,
-        lag: Lag,
+        follower: Option<String>,
     ) {
-        let (queue, replica, (from, to)) = (QUEUE.to_owned(), self.node.clone(), positions.into_inner());
+        let lag = if follower.is_some() { Lag::Follower } else { Lag::Leader };
+        let (queue, replica) = (QUEUE.to_owned(), follower.unwrap_or_else(|| self.node.clone()));
         if Self::is_own() {
+            let (from, to) = positions.into_inner();
             let (took_ns, lag) = (messages::took_ns(asked), self.lag(lag));
             record(Fact::Scan { queue, replica, from, to, entries, took_ns, lag });
         } else if !entries.is_empty() {
@@ -46,12 +48,12 @@ impl Connection {
     pub(super) async fn get(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
         let (position, asked) = (recent(rng)?.position, Instant::now());
         let found = self.stored(&json!({"seq": position})).await?;
-        self.record_read(position..=position, Vec::from_iter(found), asked, Lag::Leader);
+        self.record_read(position..=position, Vec::from_iter(found), asked, None);
         // A leader that has a later message can't be behind.
         if found.is_none()
             && let Some(next) = self.stored(&json!({"seq": position, "next_by_subj": ">"})).await?
         {
-            self.record_read(position..=next.position.max(position), vec![next], asked, Lag::Leader);
+            self.record_read(position..=next.position.max(position), vec![next], asked, None);
         }
         Ok(())
     }
@@ -67,10 +69,12 @@ impl Connection {
         let request = json!({"stream_name": QUEUE, "config": config}).to_string();
         let packet = self.packet(&format!("$JS.API.CONSUMER.CREATE.{QUEUE}"), &[], &request, true);
         self.wire.send(packet).await.map_err(Trouble::unknown)?;
-        let mut entries = Vec::new();
+        let (mut entries, mut server) = (Vec::new(), (self.replicas() == 1).then(|| self.node.clone()));
         let reading = async {
             while let (true, Ok(message)) = (entries.len() < REPLAYED_MOST, self.next().await) {
                 let Some(Delivered { position, number, .. }) = Delivered::of(&message.reply) else {
+                    let created = serde_json::from_str::<Value>(&message.body).unwrap_or_default();
+                    server = created["cluster"]["leader"].as_str().map(str::to_owned).or(server.take());
                     continue;
                 };
                 // A route between servers may drop what is pushed.
@@ -82,8 +86,9 @@ impl Connection {
         };
         let _ = sim::time::timeout(REPLAY_TIME, reading).await;
         self.wire.close();
-        if let Some(last) = entries.iter().map(|entry| entry.position).max() {
-            self.record_read(from..=last, entries, asked, Lag::Follower);
+        // A node passes on the leader's answers too, so its own name would say nothing of how far its replica has come.
+        if let Some((last, server)) = entries.iter().map(|entry| entry.position).max().zip(server) {
+            self.record_read(from..=last, entries, asked, Some(format!("a consumer on {server}")));
         }
         Ok(())
     }

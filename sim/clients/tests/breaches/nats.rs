@@ -298,9 +298,10 @@ fn purges_and_limits_that_work_break_no_rule() {
 }
 
 #[test]
-fn a_message_that_an_unanswered_pull_has_taken_may_come_late_and_is_counted() {
-    let remark = ORDER.assert_holds(NONE, "takes-a-delivery-back");
-    assert!(remark.starts_with("1 message came out of order"), "{remark}");
+fn a_message_that_an_unanswered_pull_has_taken_may_come_late_and_leaves_the_order_undecided() {
+    let (finding, _) = ORDER.run("takes-a-delivery-back", &ORDER.plan(NONE, 0));
+    assert_eq!(finding.verdict, invariants::Verdict::Undecided, "{finding:#?}");
+    assert!(finding.because.unwrap().starts_with("1 message came out of order"));
 }
 
 #[test]

@@ -243,6 +243,7 @@ impl Content {
             self.note_added();
             self.change += 1;
             sectors.for_each(|sector| self.overwrite(sector, rng));
+            self.dirty_again(offset..end);
         }
         for (number, to) in chunks_of(offset, end, self.chunk_bytes()) {
             self.allocate(number, to, Some(cycle));

@@ -140,6 +140,19 @@ impl Content {
         starts.any(|start| !placed.contains(start) && !preallocated.contains(start))
     }
 
+    /// Linux writes whole blocks. So a write to `range` also brings back what a failed sync has dropped from the same blocks.
+    pub(super) fn dirty_again(&mut self, range: Range<u64>) {
+        if !self.file_system.has_journal() {
+            return;
+        }
+        let blocks = self.whole_blocks(range);
+        let sectors =
+            self.unsynced.range_mut(blocks.start / self.sector_bytes..blocks.end / self.sector_bytes);
+        for (_, unsynced) in sectors.filter(|(_, unsynced)| unsynced.forgotten) {
+            (unsynced.change, unsynced.forgotten) = (self.change, false);
+        }
+    }
+
     /// Whether `sector` is written in place.
     pub(super) fn is_placed(&self, sector: u64) -> bool {
         self.blocks.placed.contains(sector * self.sector_bytes)

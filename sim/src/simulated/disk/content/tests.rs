@@ -105,3 +105,23 @@ fn writes_within_a_reservation_need_no_more_space() {
         assert_eq!(content.allocated_bytes(), 0);
     }
 }
+
+/// Real ext4 and XFS leave the same.
+#[test]
+fn a_later_write_brings_back_what_a_failed_sync_has_dropped_from_its_block() {
+    let zeros_after = |file_system, first: u64| {
+        let (mut content, mut rng) = (Content::new(512, file_system), Stream::named(0, "power"));
+        for (bytes, fails) in [(index(first), false), (600, true), (600, false)] {
+            let end = content.length();
+            write(&mut content, end, &vec![1; bytes], &mut rng);
+            let sync = content.begin_sync();
+            if fails { content.forget_sync(&sync) } else { content.end_sync(&sync) }
+        }
+        content.lose_power(&mut rng);
+        assert_eq!(content.length(), first + 1200);
+        content.all().iter().filter(|byte| **byte == 0).count()
+    };
+    for file_system in [FileSystem::Ext4, FileSystem::Xfs] {
+        assert_eq!([600, 3800].map(|first| zeros_after(file_system, first)), [0, 4096 - 3800]);
+    }
+}
