@@ -349,6 +349,9 @@ pub struct Context {
     pub operations: Vec<String>,
     /// The changed tables that are keys of a key-value store.
     pub keyed: BTreeSet<String>,
+    /// By table with new rows, the column that has their keys.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub id_columns: BTreeMap<String, String>,
     /// What a program has logged for the server error of a race, if two versions are compared.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,

@@ -17,15 +17,25 @@ impl Comparison {
     /// The fields with counts or amounts that differ between the references too, such as a counter in memory. They are masked like
     /// times and IDs, so a wrong value there passes.
     pub fn masked_numbers(&self) -> BTreeSet<String> {
-        let repeats = || self.trial.references.iter().flat_map(|one| &one.repeats);
-        let is_number = |place: &(&Part, &str)| {
-            let all = repeats().flat_map(|repeat| mask::fields(&repeat.entries));
-            let mut values = all.filter(|(own, _)| own == place).map(|(_, value)| number(Some(value)));
-            values.all(|value| value.is_some_and(|value| value.abs() < COUNT_MAX))
-        };
-        let hidden = Mask::of(self.trial.references.iter()).hidden(&self.trial.observed.entries);
-        let name = |(part, path): (&Part, &str)| format!("{} in {}", label(path), part.name());
-        hidden.into_iter().filter(is_number).map(name).collect()
+        let mask = Mask::of(self.trial.references.iter());
+        let (mut numbers, mut others) = (BTreeSet::new(), BTreeSet::new());
+        for repeat in self.trial.references.iter().flat_map(|one| &one.repeats) {
+            let is_id = |((part, path), _): &((&Part, &str), &str)| {
+                self.context.id_columns.get(part.name()).is_some_and(|column| column == path)
+            };
+            let ids = BTreeSet::from_iter(mask::fields(&repeat.entries).filter(is_id).map(|(_, id)| id));
+            for (place, value) in mask::fields(&repeat.entries) {
+                if number(Some(value)).is_none_or(|value| value.abs() >= COUNT_MAX) {
+                    others.insert(place);
+                } else if mask.hides(place, value) && !ids.contains(value) {
+                    numbers.insert(place);
+                }
+            }
+        }
+        numbers
+            .difference(&others)
+            .map(|(part, path)| format!("{} in {}", label(path), part.name()))
+            .collect()
     }
 
     /// The doubts about an outcome with these `differences`, of which none fails.

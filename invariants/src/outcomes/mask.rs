@@ -74,12 +74,8 @@ impl<'a> Mask<'a> {
         Self { stable }
     }
 
-    /// The places whose values it hides in `entries`.
-    pub(super) fn hidden<'b>(&self, entries: &'b [Entry]) -> BTreeSet<Place<'b>> {
-        let is_hidden = |(place, value): &(Place<'_>, &str)| {
-            self.stable.get(place).is_some_and(|stable| !stable.contains(value))
-        };
-        fields(entries).filter(is_hidden).map(|(place, _)| place).collect()
+    pub(super) fn hides(&self, place: Place<'a>, value: &str) -> bool {
+        self.stable.get(&place).is_some_and(|stable| !stable.contains(value))
     }
 
     pub(super) fn apply(&self, entries: &[Entry]) -> Parts {

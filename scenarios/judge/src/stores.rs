@@ -36,6 +36,9 @@ pub(crate) struct Row {
     pub(crate) fields: Fields,
 }
 
+/// Why the tables of a cache aren't compared.
+pub(crate) const CACHED: &str = "it is a cache, which is judged by what reads show";
+
 /// A table, or the keys of one pattern.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Table {
@@ -93,6 +96,17 @@ impl Table {
     /// That row in the `earlier` table.
     pub(crate) fn row_before<'a>(&'a self, earlier: Option<&'a Rc<Self>>, key: &str) -> Option<&'a Row> {
         earlier?.row_beside(Some(self), key)
+    }
+
+    /// The column that has the key of each row, if one has.
+    pub(crate) fn key_column(&self) -> Option<&str> {
+        let has_key = |path: &&String| {
+            let is_key = |key: &String, (own, value): &(String, Option<String>)| {
+                own == *path && value.as_ref() == Some(key)
+            };
+            self.rows.iter().all(|(key, row)| row.fields.iter().any(|field| is_key(key, field)))
+        };
+        self.rows.values().next()?.fields.iter().map(|(path, _)| path).find(has_key).map(String::as_str)
     }
 
     /// Whether it has too many rows to be read.
@@ -217,8 +231,7 @@ impl Stores {
         }
         for table in snapshot.values_mut().filter(|table| self.caches.contains(&table.role)) {
             let table = Rc::make_mut(table);
-            (table.caveat, table.lifetime) =
-                (Some("it is a cache, which is judged by what reads show"), None);
+            (table.caveat, table.lifetime) = (Some(CACHED), None);
         }
         Ok(snapshot)
     }

@@ -83,11 +83,12 @@ fn what_the_steps_of_an_experiment_leave_open_is_not_judged() {
 #[test]
 fn a_masked_counter_is_named_and_times_and_ids_are_not() {
     let stats = |count: u32| {
-        let fields = format!("at={} id=a{count} kind=7 served={count}", 1_800_000_000 + count);
+        let fields = format!("at={} id=1{count} kind=7 name=a{count} served={count}", 1_800_000_000 + count);
         outcome(&[200], &[added("stats", &fields)])
     };
     let references = vec![Reference { repeats: vec![stats(4), stats(9)], ..reference(&[200], &[]) }];
-    let comparison = comparison(fault(&[], None), stats(8), references);
+    let mut comparison = comparison(fault(&[], None), stats(8), references);
+    comparison.context.id_columns.insert("stats".to_owned(), "id".to_owned());
     assert_eq!(comparison.verdict(), None);
     assert_eq!(Vec::from_iter(comparison.masked_numbers()), ["served in stats"]);
 }

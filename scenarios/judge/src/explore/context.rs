@@ -143,7 +143,14 @@ impl Scene<'_> {
         let has_secret = |entry: &&Entry| {
             entry.fields.iter().flat_map(|(_, value)| value).any(|value| secrets.contains(value))
         };
+        let last = self.last_state();
+        let id_column = |name: String| {
+            let column = last.get(&name)?.key_column()?.to_owned();
+            Some((name, column))
+        };
+        let added = parts_with(&trial, |entry| entry.change == Change::Added);
         let mut context = Context {
+            id_columns: added.into_iter().filter_map(id_column).collect(),
             unseen: lab.unseen_in(self.actors.iter().map(|actor| actor.exchange)),
             doubts: self.doubts.clone(),
             logs: lab.logs.clone(),

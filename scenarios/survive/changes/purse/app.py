@@ -6,12 +6,12 @@ import socket
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.request import Request, urlopen
 
-SERVED = itertools.count(1)
+RECEIPTS = itertools.count(1000)
 
 
-def is_charged(key: str) -> bool:
+def is_charged() -> bool:
     try:
-        return urlopen(Request("http://pay.example.com/charges", b"{}", {"Idempotency-Key": key}), timeout=2).status < 300
+        return urlopen(Request("http://pay.example.com/charges", b"{}"), timeout=2).status < 300
     except OSError:
         return False
 
@@ -55,12 +55,12 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(text)
 
     def do_GET(self) -> None:
-        # A crash takes the count back.
-        self.answer(200, {"notes": Postgres().ask("select text from notes order by id"), "served": next(SERVED)})
+        self.answer(200, Postgres().ask("select text from notes order by id"))
 
     def do_POST(self) -> None:
         text = json.loads(self.rfile.read(int(self.headers["content-length"])))["text"]
-        self.answer(getattr(self, self.path[1:])(Postgres(), text), {})
+        self.body: dict[str, int] = {}
+        self.answer(getattr(self, self.path[1:])(Postgres(), text), self.body)
 
     def notes(self, db: Postgres, text: str) -> int:
         # Other letters than those of ASCII are damaged.
@@ -68,7 +68,8 @@ class Handler(BaseHTTPRequestHandler):
         return 201
 
     def deposits(self, db: Postgres, text: str) -> int:
-        db.ask("insert into entries (cents) values (100)")
+        # A crash takes the numbers of receipts back.
+        db.ask(f"insert into entries (cents, receipt) values (100, {next(RECEIPTS)})")
         return 201
 
     def bonuses(self, db: Postgres, text: str) -> int:
@@ -80,20 +81,22 @@ class Handler(BaseHTTPRequestHandler):
     def payments(self, db: Postgres, text: str) -> int:
         # A retry books a second payment.
         db.ask("insert into payments (cents, number) select 500, count(*) + 1 from payments")
-        return 201 if is_charged("payment") else 502
+        return 201 if is_charged() else 502
 
     def orders(self, db: Postgres, text: str) -> int:
         # A retry pays for the failed order too.
         [order] = db.ask("insert into orders (state) values ('pending') returning id")
-        if not is_charged("order"):
+        if not is_charged():
             db.ask(f"update orders set state = 'failed' where id = {order}")
             return 502
-        db.ask(f"update orders set state = 'paid' where id = {order}; update wallet set cents = 900 - 300 * {order}")
+        db.ask(f"update orders set state = 'paid' where id = {order}")
+        db.ask("update wallet set cents = 900 - 300 * (select count(*) from orders)")
         return 201
 
     def events(self, db: Postgres, text: str) -> int:
         # After a backup is restored, a new event counts as seen.
         [event] = db.ask(f"insert into events (text) values ($a${text}$a$) returning id")
+        self.body["id"] = int(event)
         return 201 if is_new(event) else 200
 
 

@@ -64,7 +64,9 @@ fn kept_ids(
         text.split(|sign: char| !sign.is_alphanumeric() && sign != '-').any(|word| reused.contains(word))
     };
     let is_kept = |(name, key): &(String, String)| {
-        let table = restored.get(name).filter(|table| table.role != store && table.caveat.is_none());
+        // No read shows what a cache remembers as seen.
+        let lasts = |caveat| caveat == stores::CACHED && !name.ends_with(invariants::outcomes::EXPIRING);
+        let table = restored.get(name).filter(|table| table.role != store && table.caveat.is_none_or(lasts));
         table
             .and_then(|table| table.rows.get(key))
             .is_some_and(|row| row.fields.iter().flat_map(|(_, value)| value).any(has_id))
