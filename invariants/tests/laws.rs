@@ -349,3 +349,28 @@ fn a_soak_test_on_one_key_is_judged_in_time() {
     let (_, finding) = watch.finish().into_iter().find(|(law, _)| law.name == "store").unwrap();
     assert_eq!((finding.exercised, finding.violations.len()), (u64::from(REQUESTS), 0));
 }
+
+#[test]
+fn a_consumer_may_end_at_poison_only_if_nobody_asked_for_poison_and_it_has_no_place_for_it() {
+    let law = &invariants::messages::LAW;
+    let path = histories(law).into_iter().find(|path| path.ends_with("violated-stuck-behind-poison.txt"));
+    let text = std::fs::read_to_string(path.unwrap()).unwrap();
+    let (ends, spare) = (
+        "15s worker-1 exit cause=returned\n".to_owned(),
+        "16s client-1 spare-place topic=orders place=db.dead\n",
+    );
+    for (poison, more, verdict) in [
+        ("auto", ends.clone(), Verdict::Held),
+        ("true", ends.clone(), Verdict::Violated),
+        ("auto", ends + spare, Verdict::Violated),
+        ("auto", String::new(), Verdict::Violated),
+    ] {
+        let events = from_text(&text.replace("30s world healed", &format!("{more}30s world healed")), &NODES);
+        let settings = [(invariants::messages::POISON.to_owned(), poison.to_owned())].into();
+        let finding = check(law, &Plan { settings, ..plan() }, &events.unwrap());
+        assert_eq!(finding.verdict, verdict, "{poison} {more}");
+        let warns =
+            finding.because.is_some_and(|text| text.contains("warning: worker ends at a poison message"));
+        assert_eq!(warns, verdict == Verdict::Held, "{poison} {more}");
+    }
+}

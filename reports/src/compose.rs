@@ -3,6 +3,7 @@
 use crate::batch::selection::has_scenarios;
 use crate::cli::ComposeArgs;
 use crate::entry::Entry;
+use crate::forms::batch::Failure;
 use crate::program::Program;
 use anyhow::{Result, bail};
 use import::change::Checkout;
@@ -10,6 +11,7 @@ use import::{Images, Project, ProjectFile, Selection};
 use scenarios::ScenarioError;
 use scenarios::scenario::Scenario;
 use sim::plan::Plan;
+use std::collections::BTreeMap;
 use std::path::Path;
 
 /// Whether `path` is a `hogwash.toml`.
@@ -62,18 +64,52 @@ pub(crate) fn scenario(program: &Program, word: &str, with_faults: bool) -> Resu
             sim::text::quoted(word)
         );
     }
-    of_entry(program, &entry, with_faults)
+    read(program, &entry, with_faults, true)
 }
 
-/// The same for the compose file of `entry`.
+/// The scenario of the cluster in the compose file of `entry`.
 pub(crate) fn of_entry(program: &Program, entry: &Entry, with_faults: bool) -> Result<Scenario> {
+    read(program, entry, with_faults, with_faults)
+}
+
+/// Adds the lines of code that the messages of each of the `failures` pass, above its cure. `found` has the same failures.
+pub(crate) fn add_lines_of_flows(
+    program: &Program,
+    found: &[scenarios::fuzz::Failure],
+    failures: &mut [Failure],
+) {
+    let mut all = BTreeMap::new();
+    for (one, failure) in found.iter().zip(failures).filter(|(_, failure)| !failure.story.is_empty()) {
+        let Some(((root, _), plan)) = one.broken.first().zip(one.plan.as_deref()) else { continue };
+        let lines = all.entry(&one.first.scenario).or_insert_with(|| {
+            let Ok(run) = scenarios::replay::find(plan, &program.store(), program.stack.as_ref()) else {
+                return Vec::new();
+            };
+            if !program.common.quiet {
+                eprintln!("starting the system with probes, to find the lines of code …");
+            }
+            survive::flow_lines(
+                &run.plan,
+                &program.stack,
+                Path::new("."),
+                program.budget(),
+                &crate::interrupt::has_come,
+            )
+        });
+        let own = lines.iter().filter(|line| invariants::messages::is_about(&root.shape, &line.topic));
+        let last = failure.story.len() - 1;
+        failure.story.splice(last..last, own.map(|line| sim::text::harmless(&format!("code: {line}"))));
+    }
+}
+
+fn read(program: &Program, entry: &Entry, with_faults: bool, follows_messages: bool) -> Result<Scenario> {
     let (path, call) = (&entry.system, program.call());
     let say = |text: &str| {
         if !program.common.quiet {
             eprintln!("{text}");
         }
     };
-    let selection = Selection { tests_cluster: true, follows_messages: true, ..entry.selection(program) };
+    let selection = Selection { tests_cluster: true, follows_messages, ..entry.selection(program) };
     let images = Images { sources: &program.images, may_build: entry.flags.build };
     let mut project = Project::read_with(path, &selection, Some(images))?;
     project.notes.iter().for_each(|note| say(&format!("note: {note}")));

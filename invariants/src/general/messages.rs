@@ -12,7 +12,7 @@ mod story;
 
 pub use accept::{ACCEPT, check_accepted};
 pub use ledger::Ledger;
-pub use settings::{POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, first_of, second_of};
+pub use settings::{AUTO, POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, TAKE_TURNS, first_of, second_of};
 
 use crate::effects::{Damage, signed};
 use crate::verdict::Violations;
@@ -33,6 +33,13 @@ pub const LAW: Law = Law {
     survives: &[],
     make: |plan| Box::new(Messages::new(plan)),
 };
+
+/// Whether a violation of [`LAW`] with this `shape` is about the messages of `topic`.
+pub fn is_about(shape: &str, topic: &str) -> bool {
+    shape
+        .split_once(": ")
+        .is_some_and(|(_, rest)| rest.strip_prefix(topic).is_some_and(|rest| rest.starts_with(": ")))
+}
 
 struct Messages {
     ledger: Ledger,
@@ -69,7 +76,7 @@ impl Messages {
             troubles: Troubles::new(plan),
             accepted: Accepted::of(plan),
             has_faults: !plan.faults.is_empty(),
-            may_halt: plan.settings.get(POISON).is_some_and(|word| word == settings::AUTO),
+            may_halt: plan.settings.get(POISON).is_some_and(|word| word == AUTO),
             others: Vec::new(),
             unfollowed: Vec::new(),
             is_tallied: false,

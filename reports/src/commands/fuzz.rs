@@ -226,8 +226,12 @@ pub(super) struct Finished {
 /// Prints the results. Failures come last, because that is where readers of a log start. Pages take long, so they follow all else.
 pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> Result<Finished> {
     let failures = summary.failures.iter().enumerate();
-    let failures =
-        failures.map(|(index, one)| failure(program, one, how.started, index < PAGES_MOST)).collect();
+    let mut failures =
+        Vec::from_iter(failures.map(|(index, one)| failure(program, one, how.started, index < PAGES_MOST)));
+    // The sources are at hand only where the batch has run.
+    if how.name.is_some() && !summary.interrupted {
+        crate::compose::add_lines_of_flows(program, &summary.failures, &mut failures);
+    }
     let mut report = batch::Batch::new(summary, failures, how.junit, how.started, program.call());
     let mut added = Ok(());
     let mut add = |run: &Run, result: &RunResult, is_missed: bool| {

@@ -19,6 +19,13 @@ pub(crate) fn scenario(_: &Program, word: &str, _: bool) -> Result<Scenario> {
     bail!(programs::effects::lean_lacks(&format!("the importer for `{word}`")))
 }
 
+pub(crate) fn add_lines_of_flows(
+    _: &Program,
+    _: &[scenarios::fuzz::Failure],
+    _: &mut [crate::forms::batch::Failure],
+) {
+}
+
 pub(crate) fn is_project_file(_: &Path) -> bool {
     false
 }

@@ -1,6 +1,7 @@
 //! Says what hogwash took the system for, which parts of that are guesses, and which keys replace them.
 
 use super::analysis::{Analysis, Subject, Topic};
+use invariants::messages::{SCALABLE, first_of};
 use invariants::tolerances::{FAILOVER_NS, FAILOVER_OUTAGE_NS, REPLICA_OUTAGE_NS};
 use serde_json::{Value, json};
 use sim::description::{
@@ -22,7 +23,9 @@ pub(crate) fn of(plan: &Plan) -> Analysis {
     }
     let system = System::of(plan);
     let mut parts: Vec<(String, String)> = Vec::new();
-    for set in &system.replicas {
+    let scalable = plan.settings.get(SCALABLE).map_or("", String::as_str);
+    // The second copy of a consumer is no part of the declared system.
+    for set in system.replicas.iter().filter(|set| first_of(&set.roles[0], scalable) == set.roles[0]) {
         let Some(role) = system.role(&set.roles[0]).filter(|role| !role.is_outside) else { continue };
         let (roles, text) = (set.roles.join(", "), words(set, role, plan));
         match parts.iter_mut().find(|(_, known)| *known == text && set.nodes.len() == 1) {

@@ -65,6 +65,7 @@ fn a_stuck_message_is_shown_by_its_id_and_replays() {
         "of orders is stuck",
         "producer-1 sends it to orders",
         "broker delivers it to consumer-1",
+        "code: consumer acknowledges it at app.py:",
         "XAUTOCLAIM",
     ];
     pipeline.says(FUZZ, 1, &words);
@@ -126,6 +127,29 @@ fn poison_must_not_stop_the_other_messages() {
 
 #[test]
 #[ignore = "slow: it runs a pipeline"]
+fn a_refused_write_must_not_be_acknowledged_and_a_second_consumer_shares_the_messages() {
+    needs_programs!();
+    if !is_missing("redis") {
+        let keys = format!("{NO_POISON}, refuse-writes: true, second-consumer: true");
+        Pipeline::new("swallow", &keys).says(FUZZ, 1, &["acknowledged it without its value"]);
+        let pipeline = Pipeline::new("none", &keys);
+        pipeline.says("run compose.yaml", 0, &[]);
+        pipeline.says("events latest --kind upset", 0, &["refusal", "second-consumer-1"]);
+        pipeline.says("events latest --kind hop", 0, &["party=second-consumer-1"]);
+    }
+}
+
+#[test]
+#[ignore = "slow: it runs a pipeline"]
+fn seeds_that_share_a_boot_have_the_histories_of_runs_from_the_start() {
+    needs_programs!();
+    if !is_missing("redis") {
+        Pipeline::new("none", "").says("fuzz compose.yaml --seeds 2 --jobs 1 --check-determinism", 0, &[]);
+    }
+}
+
+#[test]
+#[ignore = "slow: it runs a pipeline"]
 fn a_file_without_messages_names_their_sources() {
     needs_programs!();
     if !is_missing("redis") {
@@ -143,6 +167,7 @@ fn settings_that_would_be_ignored_are_refused() {
     for (keys, why) in [
         ("accept-messages: twice orders", "can't have `twice orders`"),
         ("sample: hello", "must say where the sample goes"),
+        ("scalable: nobody", "names `nobody`, which is no role"),
         ("sample-to: list jobs", "needs `workload.sample`"),
         ("client: redis, poison-messages: true", "needs `client = \"messages\"`"),
     ] {
@@ -161,6 +186,8 @@ fn only_a_broker_beside_programs_without_ports_is_a_pipeline() {
     let with_port = |text: String| text.replace("producer: { <<", "producer: { ports: ['80:80'], <<");
     assert!(is_pipeline(Pipeline::new("none", "")));
     assert!(!is_pipeline(Pipeline::new("none", "").with(with_port)));
+    let console = "  console: { command: sleep infinity, ports: ['80:80'] }\n  broker:";
+    assert!(is_pipeline(Pipeline::new("none", "").with(|text| text.replace("  broker:", console))));
     assert!(is_pipeline(Pipeline::new("none", "client: messages").with(with_port)));
     assert!(!is_pipeline(Pipeline::new("none", "client: redis")));
     assert!(!is_pipeline(

@@ -12,9 +12,6 @@ use std::fmt::Write;
 const CLIENT: &str = sim::description::Workload::MESSAGES.name;
 /// The longest that a run's faults may take, in seconds. It ends when they are over.
 const SECONDS: u64 = 300;
-/// The share of the seeds that have each fault.
-const CHANCE: f64 = 0.375;
-
 /// The fault during which the programs crash.
 const HUNG_STORE: &str = "hung-store";
 
@@ -107,20 +104,14 @@ impl Pipeline {
         let mut text = "\n[settings]\n".to_owned();
         let scalable = self.scalable.join(", ");
         let is_given = |key: &str| self.given.iter().any(|given| given == key);
-        let second = if scalable.is_empty() && !is_given("scalable") { "" } else { "false | false | true" };
-        let settings = [
-            ("poison-messages", "false | auto"),
-            ("refuse-writes", "false | true"),
-            ("second-consumer", second),
-            ("scalable", &scalable),
-        ];
+        let settings = [("take-turns", "true"), ("scalable", &scalable)];
         for (key, value) in settings.into_iter().filter(|(key, value)| !is_given(key) && !value.is_empty()) {
             let _ = writeln!(text, "\"workload.{key}\" = {}", quoted(value));
         }
         for (name, step, nth, length, inject) in [self.of_programs(), self.of_servers()].concat() {
             let _ = write!(
                 text,
-                "\n[[fault]]\nname = \"{name}\"\nchance = {CHANCE}\nafter = {{ message = \"{step}\", nth = {nth} }}\n\
+                "\n[[fault]]\nname = \"{name}\"\nafter = {{ message = \"{step}\", nth = {nth} }}\n\
                  for = \"{length}\"\ninject.{inject}\n"
             );
         }

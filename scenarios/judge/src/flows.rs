@@ -25,7 +25,7 @@ use aims::Aims;
 use flow::Flow;
 use heard::{Door, Heard, What};
 use invariants::messages::{
-    ACCEPT, Ledger, POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, check_accepted,
+    ACCEPT, Ledger, POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, TAKE_TURNS, check_accepted,
 };
 use learn::Lesson;
 use sender::{SAMPLE, SAMPLE_TO, Sample};
@@ -57,16 +57,13 @@ const NO_MESSAGE: &str = "no message flows. Messages can come from a producer in
 
 /// The pause between two looks at the [`Phase`].
 const POLL: Duration = Duration::from_millis(100);
-/// The setting with the steps of a rollout, whose operator ends the load.
-const ROLLOUT: &str = "workload.rollout-steps";
 
 /// How far the follower of this world has got.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Phase {
     Unstarted,
     Learning,
-    WithoutFlows,
-    Following,
+    Learned,
     Done,
 }
 
@@ -97,7 +94,7 @@ struct Follower {
 pub fn check(deployment: &Deployment) -> Result<(), String> {
     let are_followed = deployment.workload().work == sim::description::Work::Flows;
     let is_set = |name: &&str| !["", "false"].contains(&deployment.setting(name));
-    let names = [ACCEPT, SAMPLE, SAMPLE_TO, POISON, REFUSE_WRITES, SECOND_CONSUMER, SCALABLE];
+    let names = [ACCEPT, SAMPLE, SAMPLE_TO, POISON, REFUSE_WRITES, SECOND_CONSUMER, SCALABLE, TAKE_TURNS];
     if let Some(name) = names.into_iter().find(is_set).filter(|_| !are_followed) {
         return Err(format!("`{name}` needs `client = \"messages\"`"));
     }
@@ -106,14 +103,9 @@ pub fn check(deployment: &Deployment) -> Result<(), String> {
     check_accepted(deployment.setting(ACCEPT))
 }
 
-/// Whether the flows are learned, and their messages are being followed.
-pub fn has_flows() -> bool {
-    PHASE.get() == Phase::Following
-}
-
 /// Ends when the flows of the programs are learned, which serve once they are `ready`.
 pub fn learn_flows(deployment: Arc<Deployment>, ready: Task) -> Task {
-    Box::pin(until(Phase::WithoutFlows, deployment, ready))
+    Box::pin(until(Phase::Learned, deployment, ready))
 }
 
 /// Runs one client. The first follows the messages of the programs, which serve once they are `ready`.
@@ -165,7 +157,7 @@ async fn run(deployment: Arc<Deployment>, ready: Task) {
     let mut shelves = Shelves::new(application);
     let lesson = learn(&follower, &mut shelves).await;
     follower.borrow_mut().begin(&lesson);
-    PHASE.set(if lesson.flows.is_empty() { Phase::WithoutFlows } else { Phase::Following });
+    PHASE.set(Phase::Learned);
     let deployment = deployment.booted().await;
     follower.borrow_mut().deployment = deployment;
     if !lesson.flows.is_empty() {
@@ -185,9 +177,7 @@ async fn trouble(follower: &RefCell<Follower>, shelves: &Shelves, flows: &[Flow]
         false => None,
     };
     follower.borrow_mut().aims = Aims::new(&deployment, flows, stream(&deployment, "aims"));
-    let is_rollout =
-        deployment.plan().and_then(|plan| plan.settings.get(ROLLOUT)).is_some_and(|steps| !steps.is_empty());
-    while !fault::are_over() && (is_rollout || !follower.borrow_mut().aims.are_spent()) {
+    while !fault::are_over() && !follower.borrow_mut().aims.are_spent() {
         sleep(PAUSE).await;
         shelves.tidy(&mut follower.borrow_mut().writers);
     }
@@ -215,6 +205,9 @@ async fn learn(follower: &RefCell<Follower>, shelves: &mut Shelves) -> Lesson {
         sleep(PAUSE).await;
         let first = follower.borrow().trail.messages.first().map(|first| Duration::from_nanos(first.sent_ns));
         let is_late = now() >= first.unwrap_or(begun) + LEARNING_MAX || fault::are_over();
+        if first.is_some() {
+            linux::stacks::want_dumps();
+        }
         let look = if first.is_some() { Some(shelves.look(follower).await) } else { None };
         if fault::have_begun() {
             break;

@@ -1,6 +1,7 @@
-//! Completes the plan of a pipeline: its second consumers, and the [boot](sim::boot) that its seeds share.
+//! Completes the plan of a pipeline: the faults and troubles of its seed, its second consumers, and the [boot](sim::boot) that its seeds share.
 
-use invariants::messages::{POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, second_of};
+use crate::stratified;
+use invariants::messages::{AUTO, POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, TAKE_TURNS, second_of};
 use sim::boot::{BOOT, LATE, SEED, SHARED_SEED};
 use sim::description::{Work, Workload};
 use sim::fault::{Cause, Fault, Trigger, message};
@@ -9,6 +10,8 @@ use sim::stack::listed_roles;
 
 /// This many neighbouring seeds have the same boot.
 const SEEDS_PER_BOOT: u64 = 1024;
+/// This many neighbouring seeds have each fault once, if they take turns.
+const ROUND: usize = 3;
 
 pub(super) fn complete(plan: &mut Plan) {
     if Workload::of(&plan.settings).work != Work::Flows {
@@ -16,6 +19,9 @@ pub(super) fn complete(plan: &mut Plan) {
     }
     let scalable = plan.settings.get(SCALABLE).cloned().unwrap_or_default();
     listed_roles(&scalable).for_each(|role| add_second(plan, role));
+    if plan.settings.get(TAKE_TURNS).is_some_and(|flag| flag == "true") {
+        take_turn(plan, !scalable.is_empty());
+    }
     // The run would wait for a fault that follows one which this seed doesn't have.
     let names = Vec::from_iter(plan.faults.iter().map(|fault| fault.name.clone()));
     plan.faults.retain(|fault| match trigger(fault) {
@@ -33,6 +39,24 @@ pub(super) fn complete(plan: &mut Plan) {
         for (name, value) in settings {
             plan.settings.entry(name.to_owned()).or_insert(value);
         }
+    }
+}
+
+/// Leaves `plan` the faults and troubles whose turn it is. A fault that follows another stays with that.
+fn take_turn(plan: &mut Plan, is_scalable: bool) {
+    let seed = plan.seed;
+    plan.faults.retain(|fault| {
+        let follows = matches!(trigger(fault), Some(Cause::FaultStart(_) | Cause::FaultEnd(_)));
+        follows || stratified::turn(seed, &format!("faults/{}/turn", fault.name), ROUND) == 0
+    });
+    // A seed costs a minute with a large broker, and these show much, so they come first.
+    let troubles: &[_] = match seed % ROUND as u64 {
+        0 => &[(REFUSE_WRITES, "true"), (POISON, AUTO)],
+        1 if is_scalable => &[(SECOND_CONSUMER, "true")],
+        _ => &[],
+    };
+    for (name, value) in troubles {
+        plan.settings.entry((*name).to_owned()).or_insert_with(|| (*value).to_owned());
     }
 }
 

@@ -60,6 +60,8 @@ pub mod released;
 pub mod shards;
 pub mod trial;
 
+pub use lines::{FlowLine, flow_lines};
+
 const SECOND_NS: u64 = 1_000_000_000;
 
 /// The value of a setting in `plan`; empty if it has none.

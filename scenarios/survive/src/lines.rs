@@ -1,7 +1,9 @@
 //! Finds the lines of code of each story, in a second run whose programs are watched. That run decides nothing.
 
+mod flows;
 mod sources;
 
+pub use flows::{FlowLine, flow_lines};
 pub(crate) use sources::without_secrets;
 
 pub(crate) use sources::{installed, is_carrier};

@@ -86,6 +86,12 @@ pub const SETTINGS: &[Setting] = &[
         default: "false",
         kind: SettingKind::Flag,
     },
+    Setting {
+        name: "workload.take-turns",
+        why: "for `messages`: whether each fault comes in one of three neighbouring seeds, as do poison, refused writes and a second consumer unless they are set",
+        default: "false",
+        kind: SettingKind::Flag,
+    },
     text(
         "workload.scalable",
         "for `messages`: the roles of which a second copy may run, separated by commas",

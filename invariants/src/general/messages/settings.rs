@@ -3,11 +3,13 @@
 /// Whether poison follows the faults: `false`, `true` or [`AUTO`].
 pub const POISON: &str = "workload.poison-messages";
 /// Poison follows although nobody has asked for it. So a consumer may end at it, if it has no place to set it aside.
-pub(super) const AUTO: &str = "auto";
+pub const AUTO: &str = "auto";
 /// Whether stores and services refuse writes for a while.
 pub const REFUSE_WRITES: &str = "workload.refuse-writes";
 /// Whether a second consumer joins.
 pub const SECOND_CONSUMER: &str = "workload.second-consumer";
+/// Whether neighbouring seeds share out the faults, and the troubles that aren't set.
+pub const TAKE_TURNS: &str = "workload.take-turns";
 /// The roles that have a [second copy](second_of).
 pub const SCALABLE: &str = "workload.scalable";
 

@@ -4,7 +4,7 @@ use super::flow::Flow;
 use super::heard::{Heard, What};
 use crate::clock::now;
 use decode::broker::{Event, Outcome};
-use sim::fault::{self, message};
+use sim::fault::{self, Cause, Trigger, message};
 use sim::rng::Stream;
 use sim::stack::Deployment;
 use std::collections::BTreeSet;
@@ -26,6 +26,8 @@ pub(super) struct Aims {
     /// The seed decides who is first.
     first: u64,
     rng: Option<Stream>,
+    /// Whether a fault waits for the mark of another party, such as the operator of a rollout. That one ends the load.
+    is_led: bool,
     /// The number of the plan's faults.
     faults: u64,
     /// No step triggers a fault before this time.
@@ -48,6 +50,7 @@ impl Aims {
             turns: turns.collect(),
             first: rng.below(0..1 << 16),
             rng: Some(rng),
+            is_led: plan.faults.iter().filter_map(|fault| fault.after.as_ref()).any(|after| matches!(Trigger::from(&after.event).event, Cause::Mark(mark) if !message::is_step(&mark))),
             faults: plan.faults.len() as u64,
             calm_from: now().max(Duration::from_nanos(plan.disk.warm_ns)),
             last_start: Duration::from_nanos(
@@ -73,7 +76,7 @@ impl Aims {
     pub(super) fn are_spent(&mut self) -> bool {
         let patience = RECOVERY + TURN * ROUNDS_MAX * u32::try_from(self.turns.len()).unwrap_or(1);
         let is_given_up = self.is_calm() && now() >= self.calm_from.max(self.last_start) + patience;
-        fault::ended() >= self.faults && now() >= self.least_end || is_given_up
+        !self.is_led && (fault::ended() >= self.faults && now() >= self.least_end || is_given_up)
     }
 
     /// Takes a step of a program with this `role`.

@@ -1,7 +1,7 @@
 //! What the programs say to brokers and stores.
 
 use crate::observe::wire::Wire;
-use decode::broker::{Content, Event, Sent};
+use decode::broker::{Content, Destination, Event, Sent};
 use decode::{Message, Protocol, Verb};
 use sim::control;
 use sim::history::{Digest, NodeIndex};
@@ -135,8 +135,10 @@ pub(super) fn listen(wire: &RefCell<Wire>, mut hear: impl FnMut(Heard) + 'static
             heard.process = control::process(heard.client);
             if let What::Broker(event, values) = &mut heard.what {
                 match event {
-                    Event::Sent(sent) => *values = read(&sent.content, &mut secrets),
-                    Event::Delivered(delivered) => *values = read(&delivered.content, &mut secrets),
+                    Event::Sent(sent) => *values = read(&sent.content, &sent.destination, &mut secrets),
+                    Event::Delivered(delivered) => {
+                        *values = read(&delivered.content, &delivered.source, &mut secrets)
+                    }
                     _ => {}
                 }
             }
@@ -152,11 +154,12 @@ pub(super) fn is_secret(path: &str) -> bool {
 }
 
 /// The values of `content`. Its secrets are masked from now on, as those of recorded requests are, since programs may log them.
-fn read(content: &Content, secrets: &mut BTreeSet<Digest>) -> Values {
+fn read(content: &Content, destination: &Destination, secrets: &mut BTreeSet<Digest>) -> Values {
     let values = values(content);
     for text in values.iter().filter(|(path, _)| is_secret(path)).flat_map(|(_, text)| text) {
         let digest = Digest::of(text.as_bytes());
-        if secrets.len() < SECRETS_MAX && secrets.insert(digest) {
+        // A routing key repeats the destination, which is no secret.
+        if secrets.len() < SECRETS_MAX && !destination.to_string().contains(text) && secrets.insert(digest) {
             crate::secrets::hide(&format!("message-{}", secrets.len()), text, false);
         }
     }

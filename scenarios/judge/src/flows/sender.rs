@@ -4,6 +4,7 @@ use super::Follower;
 use super::flow::Flow;
 use super::heard::{self, Door, Heard, What, value};
 use super::names::LONG;
+use super::trail::Message;
 use crate::clock::{now, now_ns};
 use crate::requests::damage;
 use decode::Protocol;
@@ -24,6 +25,8 @@ const TIMEOUT: Duration = Duration::from_secs(5);
 /// The longest wait for a consumer to get past one poison message, and the time for all.
 const POISON_WAIT: Duration = Duration::from_secs(12);
 const POISON_TIME: Duration = Duration::from_secs(40);
+/// The longest wait for older messages before that.
+const CATCHING_UP: Duration = Duration::from_secs(60);
 
 /// The team's sample message.
 pub(super) struct Sample {
@@ -149,11 +152,37 @@ fn renamed(content: &Content, id: &str, number: usize) -> Content {
     Content { key: content.key.as_deref().map(replaced), headers, payload: replaced(&content.payload) }
 }
 
+/// Waits until the consumers have got past all messages so far. Otherwise poison would be blamed for what the faults have done.
+async fn has_caught_up(follower: &RefCell<Follower>, flows: &[Flow]) -> bool {
+    let (mut waiting, end) = (0..follower.borrow().trail.messages.len(), now() + CATCHING_UP);
+    loop {
+        {
+            let trail = &follower.borrow().trail;
+            let is_owed = |one: &Message| {
+                flows.iter().any(|flow| *flow.topic == *one.topic && one.sent_ns >= flow.from_ns)
+            };
+            let Some(first) =
+                waiting.find(|index| trail.messages[*index].is_waiting() && is_owed(&trail.messages[*index]))
+            else {
+                return true;
+            };
+            waiting.start = first;
+        }
+        if now() >= end || fault::are_over() {
+            return false;
+        }
+        sleep(SAMPLE_PAUSE).await;
+    }
+}
+
 /// Sends damaged copies of a real message of one of `flows`, one by one, until its consumer gets past one no more.
 pub(super) async fn poison(follower: &RefCell<Follower>, flows: &[Flow], mut rng: Stream) {
     // Poison may move a total by any amount.
     if flows.iter().any(|flow| flow.effects.is_empty()) {
         return;
+    }
+    if !has_caught_up(follower, flows).await {
+        return control::note("no poison is sent, since older messages are still waiting".to_owned());
     }
     let Some(flow) = rng.pick(flows) else { return };
     let real = follower.borrow().trail.real_message(&flow.topic);

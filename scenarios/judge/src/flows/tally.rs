@@ -7,6 +7,7 @@ use super::shelves::{Look, Sort, occurrences};
 use super::trail::{Message, Trail};
 use sim::history::{Fact, Hop, Limit};
 use sim::text::counted;
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A field with at most this many values says of which kind a message is.
@@ -29,13 +30,15 @@ pub(super) fn all(trail: &Trail, flows: &[Flow], look: &Look, owed_ns: u64) -> V
             let is_owed = |one: &Message| {
                 (flow.from_ns..=owed_ns).contains(&one.sent_ns) && effect.is_due(one) && !one.is_poison
             };
-            let successes = Successes::of(
-                found
-                    .iter()
-                    .filter(|(_, times)| *times > 0)
-                    .map(|(index, _)| &trail.messages[*index])
-                    .filter(|one| !one.is_poison),
-            );
+            let successes = LazyCell::new(|| {
+                Successes::of(
+                    found
+                        .iter()
+                        .filter(|(_, times)| *times > 0)
+                        .map(|(index, _)| &trail.messages[*index])
+                        .filter(|one| !one.is_poison),
+                )
+            });
             let mut unlike = 0_usize;
             for (index, times) in found.iter().copied().filter(|(index, _)| is_owed(&trail.messages[*index]))
             {

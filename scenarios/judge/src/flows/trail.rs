@@ -130,6 +130,11 @@ impl Message {
         self.faults == (sim::fault::ended(), false) && !sim::fault::are_active()
     }
 
+    /// Whether the broker has had it, and no consumer has written or settled it.
+    pub(super) fn is_waiting(&self) -> bool {
+        self.is_kept() && !(self.is_finished || self.is_written || self.is_poison)
+    }
+
     /// Whether the broker has had it, as far as can be seen.
     pub(super) fn is_kept(&self) -> bool {
         self.is_confirmed || !self.receivers.is_empty()

@@ -4,6 +4,7 @@ BUG=pending    the consumer never reads its pending entries again
 BUG=early-ack  it acknowledges an order before it stores it
 BUG=counter    it also adds each delivery to a total
 BUG=poison     it ends at an order that it can't read
+BUG=swallow    it acknowledges an order that the store has refused
 """
 
 import contextlib
@@ -75,7 +76,12 @@ def consume(broker: Redis, db: Redis) -> None:
         for entry, fields in entries:
             if BUG == "early-ack":
                 broker.call("XACK", "orders", "billing", entry)
-            store(db, fields[1])
+            try:
+                store(db, fields[1])
+            except ConnectionError:
+                if BUG != "swallow":
+                    raise
+                db = Redis("db")
             broker.call("XACK", "orders", "billing", entry)
 
 
