@@ -56,7 +56,11 @@ fn take_turn(plan: &mut Plan, is_scalable: bool) {
         _ => &[],
     };
     for (name, value) in troubles {
-        plan.settings.entry((*name).to_owned()).or_insert_with(|| (*value).to_owned());
+        if !plan.settings.contains_key(*name) {
+            plan.settings.insert((*name).to_owned(), (*value).to_owned());
+            // Shrinking takes it back.
+            plan.usual.insert((*name).to_owned(), false.to_string());
+        }
     }
 }
 

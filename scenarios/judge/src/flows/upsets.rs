@@ -33,7 +33,7 @@ pub(super) fn check(deployment: &Deployment) -> Result<(), String> {
         return Err(format!("`{SECOND_CONSUMER}` needs the consumer's role in `{SCALABLE}`"));
     }
     let mut roles = listed_roles(scalable).filter(|role| !role.is_empty());
-    let unknown = roles.find(|role| deployment.of_role(&second_of(role)).next().is_none());
+    let unknown = roles.find(|role| deployment.of_role(role).next().is_none());
     unknown.map_or(Ok(()), |role| Err(format!("`{SCALABLE}` names `{role}`, which is no role")))
 }
 
