@@ -13,6 +13,8 @@ pub const BOOT: &str = "workload.boot";
 pub const LATE: &str = "workload.late";
 /// The setting with the seed of the workload, if that isn't the plan's.
 pub const SEED: &str = "workload.seed";
+/// The setting with the seed of the random bytes that programs with `once` get, if that isn't the plan's.
+pub const ENTROPY: &str = "workload.entropy";
 
 impl Plan {
     /// All that a run of it knows during its boot; `None` if it knows everything from the start.

@@ -302,6 +302,11 @@ pub fn resume(node: NodeIndex) {
     kernel::resume(node, FIRST_EFFECT);
 }
 
+/// Makes all that is on the nodes' disks durable, as a warm start does.
+pub fn settle_disks() {
+    kernel::with(kernel::Kernel::settle_disks);
+}
+
 /// Runs `run` as if a task of `node` called it.
 pub fn on<T>(node: NodeIndex, run: impl FnOnce() -> T) -> T {
     kernel::enter(node, run)

@@ -78,6 +78,8 @@ pub struct Coverage {
     pub has_threads: bool,
     /// The service's `static`s that had changed when a node started again.
     pub statics: BTreeSet<String>,
+    /// How often each assertion of Antithesis's SDKs was true that some run should reach; 0 if it is only known.
+    pub assertions: BTreeMap<String, u64>,
 }
 
 /// Maximum length of [`Coverage::moments`].

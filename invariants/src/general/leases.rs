@@ -27,6 +27,7 @@ pub const MUTEX: Law = Law {
     make: |plan| {
         Box::new(Mutex {
             names: Names::of(plan),
+            clients: plan.nodes.iter().map(sim::plan::NodePlan::is_client).collect(),
             holders: Table::default(),
             violations: Violations::default(),
             acquired: 0,
@@ -54,7 +55,9 @@ pub const FENCING: Law = Law {
 
 struct Mutex {
     names: Names,
-    /// By lease, the nodes that act as its holder; each node at most once.
+    /// By node, whether the built-in clients run on it. Each of their requests is a holder of its own.
+    clients: Vec<bool>,
+    /// By lease, the nodes that act as its holder; each other node at most once.
     holders: Table<String, Vec<Holder>>,
     violations: Violations,
     acquired: u64,
@@ -75,11 +78,16 @@ impl Mutex {
             self.holders.insert(lease.to_owned(), vec![new]);
             return;
         };
-        holders.retain(|holder| holder.stamp.node != event.node);
+        let is_client = |node: NodeIndex| self.clients.get(node.0 as usize) == Some(&true);
+        holders.retain(|holder| holder.stamp.node != event.node || is_client(event.node) && holder.token != token);
         let other = holders.iter().min_by_key(|holder| holder.stamp.node).copied();
         holders.push(new);
         if let Some(Holder { token, stamp }) = other {
-            let (one, two) = (self.names.name(stamp.node), self.names.name(event.node));
+            let name = |node: NodeIndex, token: u64| match is_client(node) {
+                true => format!("the client with token {token}"),
+                false => self.names.name(node).to_string(),
+            };
+            let (one, two) = (name(stamp.node, token), name(event.node, new.token));
             let since = duration_text::readable(stamp.at_ns);
             let message = format!("{two} holds `{lease}`, which {one} has held since {since}");
             let earlier = stamp.event(Fact::Acquire { lease: lease.to_owned(), token });

@@ -4,7 +4,7 @@ use super::lines::is_nobody_served;
 use super::operations::{Caller, LAST_CLIENT};
 use super::patience::Patience;
 use super::settings::{Endpoint, LAST_KEY, Settings};
-use super::{Connection, Protocol, Trouble, Why, leader, messages, reread, staying, transactions, value};
+use super::{Connection, Protocol, Trouble, Why, adapter, leader, messages, reread, staying, transactions, value};
 use sim::history::{Digest, Fact, FailureKind, Id};
 use sim::node::record;
 use sim::stack::{Deployment, Process, Task};
@@ -70,33 +70,41 @@ async fn admit(settings: Arc<Settings>, endpoint: Endpoint) {
 /// Returns a digest of the program's data. If the question is this digest, or `any`, the node also records
 /// the data.
 async fn answer(settings: &Settings, endpoint: &Endpoint, question: &[u8]) -> String {
-    let held = match timeout(TIMEOUT, hold(settings, endpoint)).await {
-        Ok(Ok(held)) => held,
-        Ok(Err(trouble))
-            if matches!(trouble.cause().0, FailureKind::Status(_))
-                && staying::serves_only_leader(settings) =>
-        {
+    let all = async {
+        let mut connection = Connection::open(settings, endpoint).await?;
+        let held = hold(settings, endpoint, &mut connection).await?;
+        let Connection::Adapter(adapter) = connection else { return Ok((held, Vec::new())) };
+        Ok((held, adapter.holdings().await?))
+    };
+    let is_refusal = |trouble: &Trouble| match settings.protocol {
+        Protocol::Adapter => matches!(trouble, Trouble::Unavailable(_)),
+        _ => matches!(trouble.cause().0, FailureKind::Status(_)),
+    };
+    let (held, further) = match timeout(TIMEOUT, all).await {
+        Ok(Ok(all)) => all,
+        Ok(Err(trouble)) if is_refusal(&trouble) && staying::serves_only_leader(settings) => {
             return format!("{REFUSES}{}", trouble.why());
         }
         Ok(Err(trouble)) => return format!("no: {}", trouble.why()),
         Err(_) => return "no: it doesn't answer in time".to_owned(),
     };
-    let text: String = held.iter().map(|(key, values)| format!("{key}={values:?}\n")).collect();
+    let mut text: String = held.iter().map(|(key, values)| format!("{key}={values:?}\n")).collect();
+    text.extend(further.iter().map(|holding| format!("{holding:?}\n")));
     let digest = Digest::of(text.as_bytes()).to_string();
     if question == b"any" || question == digest.as_bytes() {
         held.into_iter().for_each(|(key, values)| record(Fact::Hold { key, values }));
+        further.into_iter().for_each(adapter::Holding::record);
     }
     digest
 }
 
-async fn hold(settings: &Settings, endpoint: &Endpoint) -> Result<Vec<(String, Vec<Digest>)>, Trouble> {
-    let mut connection = Connection::open(settings, endpoint).await?;
+async fn hold(settings: &Settings, endpoint: &Endpoint, connection: &mut Connection) -> Result<Vec<(String, Vec<Digest>)>, Trouble> {
     let mut held = Vec::new();
     for key in settings.all_keys() {
         if !connection.keeps_data() {
             break;
         }
-        let value = read(settings, endpoint, &mut connection, &key).await?;
+        let value = read(settings, endpoint, connection, &key).await?;
         held.push((
             settings.name(&key),
             value.iter().map(|text| value::digest(text, settings.value_bytes)).collect(),
@@ -156,8 +164,13 @@ pub fn drained(deployment: Arc<Deployment>) -> Task<bool> {
 
 /// Whether a write to this store succeeds, and what it holds is recorded.
 async fn has_drained(id: Id, settings: Settings) -> bool {
+    if settings.is_trial || adapter::is_broken() {
+        return true;
+    }
     let caller = Caller::new(settings.clone(), LAST_CLIENT);
-    let is_served = if settings.protocol.is_broker() {
+    let is_served = if settings.protocol == Protocol::Adapter {
+        adapter::write_last(&caller, id).await
+    } else if settings.protocol.is_broker() {
         messages::drain(&caller, &settings, id).await
     } else if settings.levels.is_some() {
         transactions::read_all(&caller).await
@@ -178,7 +191,9 @@ async fn has_drained(id: Id, settings: Settings) -> bool {
         // A silent replica takes seconds to ask, and the drain may end before the next round does.
         let is_late = is_late || settings.is_spread && begun.elapsed() > settings.converge;
         match agreement {
+            _ if adapter::is_broken() => return true,
             Ok(true) => {
+                adapter::compare_replicas();
                 patience.record("the replicas agreed", patience.late_by().filter(|_| !is_spent));
                 return true;
             }

@@ -68,7 +68,7 @@ pub fn check_settings(changed: &BTreeMap<String, String>) -> Result<(), String> 
             return Err(format!("{who} have no use for `{name}`"));
         }
     }
-    if is_set(&MUST_KEEP) && !is_set(&ISOLATION) {
+    if is_set(&MUST_KEEP) && !is_set(&ISOLATION) && *Workload::of(changed) != Workload::ADAPTER {
         return Err(format!("`{MUST_KEEP}` needs `{ISOLATION}`, without which there are no transactions"));
     }
     Ok(())

@@ -85,7 +85,9 @@ pub(super) fn watch(process: &Process) {
     // Clients know the port and the login.
     let as_clients = |protocol: Protocol| {
         let product = protocol.workload().product();
-        stores.iter().filter(|store| store.protocol.workload().product() == product).find_map(|store| {
+        // Workloads without a product have nothing in common.
+        let is_alike = |store: &&Settings| store.protocol == protocol || product.is_some() && store.protocol.workload().product() == product;
+        stores.iter().filter(is_alike).find_map(|store| {
             let own =
                 store.targets.iter().chain(&store.replicas).find(|endpoint| endpoint.node == node.name)?;
             Some((store.clone(), own.port))

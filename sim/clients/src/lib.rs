@@ -9,6 +9,7 @@
 //! short), add a line to `protocols!`, and test it in `sim/programs/tests/clients.rs`. The compiler reports what is missing.
 
 mod about;
+pub mod adapter;
 mod agent;
 mod amqp;
 mod binary;
@@ -164,7 +165,7 @@ macro_rules! protocols {
             const ALL: &[Self] = &[$(Self::$name,)+ $(Self::$broker),+];
             const BROKERS: &[Self] = &[$(Self::$broker),+];
             /// The choices of `workload.client`.
-            const WORDS: &[&str] = &[Workload::NONE.name, $($word,)+ $($broker_word,)+ Workload::APP.name, Workload::MESSAGES.name];
+            const WORDS: &[&str] = &[Workload::NONE.name, $($word,)+ $($broker_word,)+ Workload::APP.name, Workload::MESSAGES.name, Workload::HARNESS.name];
 
             fn about(self) -> &'static About {
                 match self { $(Self::$name => &$file::ABOUT,)+ $(Self::$broker => &$broker_file::ABOUT),+ }
@@ -270,6 +271,20 @@ protocols! {
         S3 = "s3" in s3
         Mongodb = "mongodb" in mongodb
         Zookeeper = "zookeeper" in zookeeper
+        Adapter = "adapter" in adapter
+    }
+}
+
+impl Connection {
+    /// Whether its reads must show what their client has written or read before.
+    fn is_in_session(&self) -> bool {
+        !matches!(self, Self::Adapter(adapter) if !adapter.takes_writes())
+    }
+
+    /// One attempt of `step`, which only an adapter can make.
+    async fn step(&self, step: &adapter::Step, next_id: impl Fn() -> Id) -> Result<(), Trouble> {
+        let Self::Adapter(adapter) = self else { return Err(lacks("such requests")) };
+        step.run(adapter, next_id).await
     }
 }
 

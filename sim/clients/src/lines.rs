@@ -75,6 +75,11 @@ const OF_THE_WORLD: &[&str] = &[
     "invalid-fact",
     "unsupported",
     "run-error",
+    "assertion",
+    "drive",
+    "command",
+    "command-end",
+    "throttle",
 ];
 
 /// Parses a fact such as `{"fact": "written", "id": "0.4"}`; `None` for other lines.

@@ -3,7 +3,7 @@
 use super::pool::Pool;
 use super::restraint::{Restraint, SHED};
 use super::settings::{self, Endpoint, Settings};
-use super::{Trouble, Why, generations, messages, mix, staying, transactions, value, watched};
+use super::{Protocol, Trouble, Why, adapter, generations, messages, mix, staying, transactions, value, watched};
 use sim::history::{Digest, Fact, Id, Then};
 use sim::node::record;
 use sim::rng::Stream;
@@ -57,6 +57,14 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
             return;
         }
         let settings = all.swap_remove(client.index as usize % all.len());
+        if settings.is_trial {
+            if client.index == 0 {
+                adapter::run_trial(&settings).await;
+                #[cfg(not(live))]
+                sim::control::end_load();
+            }
+            return;
+        }
         let _poisoning = poison.filter(|_| client.index == 0).map(sim::task::spawn);
         let mut operations = client.operations;
         if settings.is_mixed() || settings.protocol.about().needs_preparation {
@@ -76,6 +84,9 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
         let caller = Arc::new(Caller::new(settings, client.index));
         let mut under_way = Vec::new();
         for operation in operations {
+            if adapter::is_broken() {
+                return;
+            }
             sleep_until(Instant::from_nanos(operation.at_ns)).await;
             let caller = caller.clone();
             under_way.push(sim::task::spawn(async move { caller.make(operation).await }));
@@ -96,6 +107,7 @@ pub(super) enum Ask {
     Write { key: String, value: String },
     Publish,
     Transact(transactions::Script),
+    Step(adapter::Step),
 }
 
 /// A client with its connections.
@@ -149,6 +161,9 @@ impl Caller {
     fn without_key(&self, rng: &mut Stream) -> Option<Ask> {
         if self.settings.protocol.is_broker() {
             return Some(Ask::Publish);
+        }
+        if self.settings.protocol == Protocol::Adapter {
+            return adapter::draw(&self.settings, rng);
         }
         self.settings.levels.as_ref().map(|_| Ask::Transact(transactions::Script::draw(&self.settings, rng)))
     }
@@ -280,6 +295,9 @@ impl Caller {
         let answer = self.exchange(id, ask, &settings.targets[index], deadline, is_recorded).await;
         match (&answer, ask) {
             (Ok(_), Ask::Write { key, .. }) => staying::confirm(settings, &settings.targets[index].node, key),
+            (Ok(_), Ask::Step(step)) if !adapter::has_keys(settings) && !step.is_read() => {
+                staying::confirm(settings, &settings.targets[index].node, "");
+            }
             (Err(Trouble::Refused { .. }), _) if !staying::serves_only_leader(settings) => {}
             (Err(_), _) if !anywhere => self.pool.avoid(index, count),
             _ => {}
@@ -310,6 +328,9 @@ impl Caller {
                 .map_err(unanswered)??,
             Ask::Transact(script) => {
                 timeout(left(), script.run(&mut connection, settings, id)).await.map_err(unanswered)??
+            }
+            Ask::Step(step) => {
+                timeout(left(), connection.step(step, mix::next_id)).await.map_err(unanswered)?.map(|()| id.digest())?
             }
             Ask::Write { key, .. } | Ask::Read { key } if !connection.keeps_data() => {
                 timeout(left(), connection.get(key, false)).await.map_err(unanswered)??;
@@ -348,7 +369,7 @@ impl Caller {
             Ask::Read { key } => {
                 // Several HTTP servers may be separate stores.
                 let is_one = settings.targets.len() == 1 || settings.protocol.about().is_one_store;
-                let session = !settings.read_anywhere && is_one;
+                let session = !settings.read_anywhere && is_one && connection.is_in_session();
                 record(Fact::Read { id, key: settings.name(key), session });
                 let expected = watched::expected(&settings.store, key);
                 let found = timeout(left(), connection.get(key, settings.read_anywhere)).await;

@@ -6,6 +6,7 @@ pub use table::SETTINGS;
 
 use super::Protocol;
 use super::restraint::Restraint;
+use sim::description::Workload;
 use sim::history::Isolation;
 use sim::plan::NodePlan;
 use sim::stack::{Deployment, RUN};
@@ -76,6 +77,10 @@ pub(super) struct Settings {
     pub(super) queue: Queue,
     /// If clients run transactions.
     pub(super) levels: Option<Levels>,
+    /// The level of an adapter's transactions, if the scenario names one.
+    pub(super) must_keep: Option<Isolation>,
+    /// Whether the adapter's trial replaces the workload.
+    pub(super) is_trial: bool,
 }
 
 /// Where a program listens.
@@ -250,9 +255,8 @@ impl Settings {
             deployment.program(&node.role, "leader").is_some()
                 && main.targets.iter().any(|one| one.node == node.name)
         };
-        main.may_have_leader = main.is_spread
-            && protocol == Protocol::Http
-            && (main.targets.len() > 2 || deployment.nodes.iter().any(is_led));
+        let may_be_led = main.targets.len() > 2 || deployment.nodes.iter().any(is_led);
+        main.may_have_leader = main.is_spread && (protocol == Protocol::Http && may_be_led || protocol == Protocol::Adapter);
         let beside = main.all_beside(deployment);
         std::iter::once(main).chain(beside).filter(|settings| !settings.targets.is_empty()).collect()
     }
@@ -274,7 +278,7 @@ impl Settings {
     /// The settings for the store at `url`, such as `postgres://user:password@db:5432/shop`.
     fn beside(&self, deployment: &Deployment, url: &str) -> Option<Self> {
         let (scheme, rest) = url.split_once("://")?;
-        let protocol = Protocol::of(scheme).filter(|protocol| !protocol.is_broker())?;
+        let protocol = Protocol::of(scheme).filter(|protocol| !protocol.is_broker() && *protocol != Protocol::Adapter)?;
         let (login, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
         let (host, database) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
         let database = database.trim_start_matches('/');
@@ -311,13 +315,14 @@ impl Settings {
         let whole = |name: &str| deployment.number(name);
         let runs_a_program = |node: &&NodePlan| deployment.program(&node.role, RUN).is_some();
         let is_outside = |node: &NodePlan| deployment.program(&node.role, "outside") == Some("true");
-        let mut nodes = deployment.nodes.iter().filter(|node| !node.is_client() && !is_outside(node));
+        let adapter = deployment.workload().adapter(deployment.setting(Workload::ADAPTER_KEY));
+        let mut nodes = deployment.nodes.iter().filter(|node| !node.is_client() && !is_outside(node) && Some(&*node.role) != adapter);
         let first = nodes.clone().find(runs_a_program).or_else(|| nodes.next()).map(|node| node.role.clone());
         let given = u16::try_from(whole("workload.port")).ok().filter(|port| *port > 0);
         // With other protocols, `ready` may be the port of a health check.
-        let is_web = protocol == Protocol::Web;
+        let is_served = matches!(protocol, Protocol::Web | Protocol::Adapter);
         let ready =
-            |role: &str| deployment.program(role, "ready")?.parse().ok().filter(|port| is_web && *port > 0);
+            |role: &str| deployment.program(role, "ready")?.parse().ok().filter(|port| is_served && *port > 0);
         let port = |role: &str| given.or_else(|| ready(role)).unwrap_or(protocol.about().port);
         let targets = or(text("workload.target"), first.unwrap_or_default());
         let replicas = or(text("workload.replicas"), targets.clone());
@@ -359,6 +364,8 @@ impl Settings {
             bucket: text(BUCKET),
             queue: Queue::of(deployment),
             levels,
+            must_keep: Isolation::named(deployment.setting(MUST_KEEP)),
+            is_trial: deployment.flag(super::adapter::TRIAL),
         }
     }
 
@@ -384,7 +391,7 @@ impl Settings {
     /// All keys, including the one that is written after the faults.
     pub(super) fn all_keys(&self) -> impl Iterator<Item = String> {
         let later = super::generations::later_keys(self);
-        (0..self.keys).map(key).chain(later).chain(super::staying::keys(self)).chain([LAST_KEY.to_owned()])
+        (0..self.keys).map(key).chain(later).chain(super::staying::keys(self)).chain(super::adapter::swapped_keys(self)).chain([LAST_KEY.to_owned()])
     }
 }
 

@@ -5,7 +5,8 @@
 
 use super::pool::Pool;
 use super::settings::{self, Endpoint, Settings};
-use super::{Protocol, generations, value, watched};
+use super::operations::Ask;
+use super::{Protocol, adapter, generations, value, watched};
 use sim::fault::{Cause, Fault, Inject, Member};
 use sim::history::{Digest, Fact, Id};
 use sim::node::record;
@@ -240,6 +241,14 @@ impl Staying {
     async fn write(&self) -> Option<()> {
         let (Self { settings, endpoint, slot, pool, .. }, id) = (self, self.next_id());
         let mut connection = pool.take(settings, endpoint).await.ok()?;
+        // Plain writes matter most, since the other clients that stay read them.
+        if settings.protocol == Protocol::Adapter && (id.operation() % 2 == 0 || !adapter::has_keys(settings)) {
+            match adapter::draw(settings, &mut sim::node::stream(&format!("stay/{id}"))) {
+                Some(Ask::Step(step)) => return connection.step(&step, || self.next_id()).await.ok(),
+                Some(Ask::Transact(script)) => return script.run(&mut connection, settings, id).await.ok().map(drop),
+                _ => {}
+            }
+        }
         let text = value::of(id, settings.value_bytes);
         let value = value::digest(&text, settings.value_bytes);
         let key = &generations::to_write(settings, *slot);
@@ -269,6 +278,6 @@ impl Staying {
             pool.give_back(endpoint, connection);
             Some(())
         };
-        self.may_ask() && timeout(settings.timeout, read).await.is_ok_and(|done| done.is_some())
+        self.may_ask() && adapter::has_keys(settings) && timeout(settings.timeout, read).await.is_ok_and(|done| done.is_some())
     }
 }

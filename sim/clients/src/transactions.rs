@@ -106,6 +106,9 @@ impl Script {
         match (connection, &settings.levels) {
             (Connection::Postgres(sql), Some(levels)) => self.attempt(sql, levels, id).await?,
             (Connection::Mysql(sql), Some(levels)) => self.attempt(sql, levels, id).await?,
+            (Connection::Adapter(adapter), _) => {
+                adapter.transact(id, self.steps.iter().map(Step::with_element).collect()).await?;
+            }
             _ => return Err(lacks("transactions")),
         }
         Ok(id.digest())
@@ -219,9 +222,14 @@ impl Drop for Open {
     }
 }
 
+/// The lists that transactions have appended to.
+pub(super) fn lists() -> Vec<u64> {
+    SHARED.with_borrow(|shared| shared.lists.keys().copied().collect())
+}
+
 /// Appends to each list and reads it, after the faults. That read can't be stale, so it shows every lost commit.
 pub(super) async fn read_all(caller: &Caller) -> bool {
-    let mut lists: Vec<u64> = SHARED.with_borrow(|shared| shared.lists.keys().copied().collect());
+    let mut lists = lists();
     if lists.is_empty() {
         // It still shows whether the database takes writes.
         lists.push(0);

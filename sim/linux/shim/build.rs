@@ -1,4 +1,4 @@
-//! Compiles `src/preload.rs`, the library that is loaded into programs, and the JVM's agent. The crate embeds them.
+//! Compiles `src/preload.rs`, the library that is loaded into programs, the JVM's agent, and the library of Antithesis's SDKs. The crate embeds them.
 
 #[path = "src/span.rs"]
 mod span;
@@ -10,6 +10,7 @@ use std::process::Command;
 const TARGET: &str = "x86_64-unknown-linux-gnu";
 const PRELOAD: &str = "src/preload.rs";
 const AGENT: &str = "src/jvmti.rs";
+const VOIDSTAR: &str = "src/voidstar.rs";
 
 fn main() {
     println!("cargo::rerun-if-changed=build.rs");
@@ -31,6 +32,7 @@ fn main() {
     // For programs without a loader: needs no libc, and no loader except to relocate it.
     let standalone = "-Clink-arg=-Wl,-z,now,-z,defs,-z,norelro,-Bsymbolic,-e,bare_begin";
     compile(PRELOAD, &folder.join("bare.so"), &["--cfg", "bare", "-Clink-arg=-nostdlib", standalone]);
+    compile(VOIDSTAR, &folder.join("voidstar.so"), &["-Clink-arg=-nostdlib", "-Clink-arg=-Wl,-soname,libvoidstar.so"]);
     // It takes its few functions from whichever libc the JVM has.
     fit(AGENT, &folder.join("agent.so"), span::AGENT_PAGES, &["-Clink-arg=-nostdlib"]);
     fit(

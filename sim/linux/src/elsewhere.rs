@@ -93,6 +93,18 @@ pub mod inside {
 
     pub use execute as execute_aloud;
 
+    /// Refuses, as programs can't run here.
+    pub fn converse(
+        command: Vec<String>,
+        _: impl FnMut(&mut std::task::Context<'_>) -> std::task::Poll<Option<String>> + 'static,
+        _: impl Fn(crate::Line<'_>) + 'static,
+    ) -> impl Future<Output = Result<End, Refusal>> + Send + 'static {
+        execute(command)
+    }
+
+    /// Does nothing.
+    pub fn reseed(_: u64) {}
+
     /// Does nothing.
     pub fn replace_texts(_: &BTreeMap<String, String>) {}
 

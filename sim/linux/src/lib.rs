@@ -103,6 +103,10 @@ pub struct Program {
     pub has_stall_probes: bool,
     /// Whether it is to end by itself, as a test does. Stalls may then take more CPU time.
     pub runs_once: bool,
+    /// Whether its command only runs [on request](inside::converse), and nothing runs at its start.
+    pub is_idle: bool,
+    /// Whether it gets the variables of Antithesis's SDKs even if nothing shows that it reads them.
+    pub is_in_harness: bool,
     /// Whether it is kept from seeing where the host has its programs, and how long the host's `PATH` is.
     pub is_portable: bool,
     /// What its computing costs; by default nothing.

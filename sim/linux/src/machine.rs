@@ -5,6 +5,7 @@
 
 mod answer;
 pub(crate) mod branch;
+mod conversation;
 mod cost;
 mod disk;
 mod errno;
@@ -23,6 +24,7 @@ mod page;
 mod process;
 mod pseudo;
 mod requirements;
+mod sdk;
 mod stacks;
 mod stalls;
 mod system;
@@ -102,6 +104,7 @@ async fn live(
     disk::bytecode::learned::prepare(&mut program);
     stacks::add_probes(&mut program, &disk, me);
     let has_probes = stalls::add_probes(&mut program, &disk, me);
+    sdk::prepare(&mut program, &disk);
     let executable = elf::find(&program, &disk)?;
     let host = Rc::new(Host::new(names, me, say, disk, &program)?);
     host.stalls.has_probes.set(has_probes);
@@ -109,8 +112,12 @@ async fn live(
     let running = Running(host.clone());
     inspect::note(&host, &program);
     host.costs.start().await;
-    let first = launch::launch(&host, &program, &executable)?;
-    host.begin_thread(first);
+    if program.is_idle {
+        // The end of the process with the first number would end all others.
+        host.next_number();
+    } else {
+        host.begin_thread(launch::launch(&host, &program, &executable)?);
+    }
     let _watching = sim::task::spawn(Here::new(footprint::watch_limit(Rc::downgrade(&host))));
     host.run_beside(observe::record_gauges(Rc::downgrade(&host)));
     let mut stopping = Box::pin(stopping);

@@ -101,6 +101,9 @@ pub(super) fn all(keys: Keys<'_>, nodes: &[NodePlan], workload: &Workload) -> Ve
             nodes,
             kind: match Kind::named(keys.get(name, KIND)) {
                 Some(kind) => Answer::declared(kind),
+                None if workload.adapter(keys.get("workload", "adapter")) == Some(name) => {
+                    Answer::known(Kind::Client)
+                }
                 None if ends(name) => Answer::guessed(kind_of_ending(keys, name, is_awaited)),
                 None if product.is_some() || !is_program => Answer::known(Kind::Server),
                 None => Answer::guessed(Kind::Server),

@@ -19,6 +19,8 @@ pub enum Work {
     Recording,
     /// The team's own producers send messages, and the judge follows them to their effects.
     Flows,
+    /// The drivers of an Antithesis harness act, and its assertions are judged.
+    Harness,
 }
 
 /// An option of a workload that makes its product lose less.
@@ -54,7 +56,7 @@ pub struct Workload {
 
 /// The workloads that belong to no product.
 const GENERAL: &[Workload] =
-    &[Workload::NONE, Workload::HTTP, Workload::WEB, Workload::APP, Workload::MESSAGES];
+    &[Workload::NONE, Workload::HTTP, Workload::WEB, Workload::APP, Workload::MESSAGES, Workload::ADAPTER, Workload::HARNESS];
 
 impl Workload {
     /// The setting that names it.
@@ -69,6 +71,12 @@ impl Workload {
     pub const APP: Self = Self { name: "app", work: Work::Recording, ..Self::HTTP };
     /// The team's own messages.
     pub const MESSAGES: Self = Self { work: Work::Flows, ..Self::of_keys("messages") };
+    /// The built-in clients, whose requests a program of the team passes to its client library.
+    pub const ADAPTER: Self = Self::of_keys("adapter");
+    /// An Antithesis harness.
+    pub const HARNESS: Self = Self { work: Work::Harness, ..Self::of_keys("harness") };
+    /// The setting that names the role of the adapter.
+    pub const ADAPTER_KEY: &str = "workload.adapter";
 
     pub(super) const fn of_keys(name: &'static str) -> Self {
         Self { name, work: Work::Keys, is_http: false, rereads: false, asks_for_copies: false, cure: None }
@@ -107,6 +115,11 @@ impl Workload {
     /// Makes it the workload of a plan with these `settings`.
     pub fn choose(&self, settings: &mut BTreeMap<String, String>) {
         settings.insert(Self::KEY.to_owned(), self.name.to_owned());
+    }
+
+    /// The role of its adapter, if it has one. `named` is the value of [`Self::ADAPTER_KEY`].
+    pub fn adapter<'a>(&self, named: &'a str) -> Option<&'a str> {
+        (*self == Self::ADAPTER).then_some(if named.is_empty() { Self::ADAPTER.name } else { named })
     }
 
     /// The product whose protocol it speaks.

@@ -1172,6 +1172,51 @@ facts! {
         /// What the client found.
         detail: String
     }
+    /// A program has evaluated an assertion of Antithesis's SDKs, or has declared that it has one.
+    Assertion = 130 "assertion" {
+        /// Its message, which identifies it.
+        name: String,
+        /// Its file and line, if the program says.
+        place: String,
+        /// Whether it only marks a moment, as "sometimes" and "reachable" do, and so can't fail in one run.
+        is_mark: bool,
+        /// Whether some run should find it true.
+        is_due: bool,
+        /// Whether it was evaluated.
+        hit: bool,
+        /// Whether it was true. A line that must be unreachable is never true.
+        ok: bool,
+        /// The details of a failure, as JSON.
+        detail: String
+    }
+    /// A harness is set up, and its first command has ended. Its drivers and the faults may begin.
+    Drive = 131 "drive" {
+        /// The test template of this run; empty if it has none.
+        template: String
+    }
+    /// A command of a test template starts.
+    Command = 132 "command" {
+        /// Its number in this run.
+        number: u32,
+        /// Its template and file, such as `main/first_setup.sh`.
+        name: String,
+        /// Whether it is one of those that check the system after the faults.
+        is_last: bool
+    }
+    /// Such a command has ended by itself. One that a fault or another command kills has no such fact.
+    CommandEnd = 133 "command-end" {
+        /// Its number.
+        number: u32,
+        /// How it has failed, such as `exit code 1`; empty if it hasn't.
+        failure: String,
+        /// Its last lines, if it has failed.
+        output: String
+    }
+    /// All messages take longer from now on, since drivers that never wait would make the run costly.
+    Throttle = 134 "throttle" {
+        /// The added latency in nanoseconds.
+        by_ns: u64
+    }
     /// A client knows that its write, deletion, addition or compare-and-set had no effect, and never will.
     NotWritten = 123 "not-written" {
         /// The operation.

@@ -4,6 +4,7 @@ mod armed;
 pub(crate) mod commands;
 mod effect;
 mod injection;
+pub(crate) mod pause;
 mod rarity;
 pub(crate) mod stalls;
 mod waits;
@@ -82,10 +83,14 @@ fn unless_it_waits(kernel: &mut Kernel, beginning: Beginning) -> Option<(Beginni
     let Beginning { index, ref fault, start_ns, end_ns, trigger_node, has_waited } = beginning;
     kernel.armed.starts.remove(&(start_ns, index));
     let nodes = resolve(kernel, &fault.targets(), trigger_node);
-    let Some(reason) = waits::reason(kernel, index, &**fault, &nodes) else {
+    if pause::is_exempt(kernel, &**fault, || aim(kernel, &**fault, &nodes, trigger_node)) {
+        return None;
+    }
+    let reason = waits::reason(kernel, index, &**fault, &nodes);
+    if reason.is_none() && !pause::is_paused(kernel) {
         return Some((beginning, nodes));
-    };
-    if !has_waited {
+    }
+    if let Some(reason) = reason.filter(|_| !has_waited) {
         let text = format!("the fault `{}` waits until {reason}", fault.schedule().name);
         kernel.record(WORLD, Fact::Note { text });
     }
@@ -127,7 +132,7 @@ fn begin(beginning: Beginning) {
     let heal = fault.begin(&Injection { index, end_ns, nodes, trigger_node, fault: &*fault });
     let effect = fault.effect();
     kernel::with(|kernel| {
-        let end = QueuedEvent::Control(Box::new(move || {
+        let end = Box::new(move || {
             heal();
             reached::fault_ended(index);
             let times = effect::end(index);
@@ -139,8 +144,8 @@ fn begin(beginning: Beginning) {
                 }
                 kernel.record(WORLD, Fact::FaultEnd { fault: index });
             });
-        }));
-        kernel.event_queue.push(end_ns, end);
+        });
+        pause::end_at(kernel, index, fault.word(), end_ns, end);
     });
 }
 

@@ -13,9 +13,16 @@ use sim::stack::{Setting, SettingKind};
 pub const SETTINGS: &[Setting] = &[
     Setting::choice(
         Workload::KEY,
-        "the protocol in which clients read and write keys, or send messages to a broker; `web` writes as `http-create` or the service's OpenAPI description says, and otherwise visits pages; `app` uses all its operations, and judges their effects",
+        "the protocol in which clients read and write keys, or send messages to a broker; `web` writes as `http-create` or the service's OpenAPI description says, and otherwise visits pages; `app` uses all its operations, and judges their effects; `adapter` asks your own program; `harness` runs an Antithesis harness",
         Protocol::WORDS,
     ),
+    text(Workload::ADAPTER_KEY, "", "with `adapter`: the role whose command is the adapter; empty: `adapter`"),
+    Setting {
+        name: crate::adapter::TRIAL,
+        why: "set by `hogwash check --adapter`: the adapter gets requests whose answers are known, in place of the workload",
+        default: "false",
+        kind: SettingKind::Flag,
+    },
     text(
         "workload.beside",
         "",
@@ -225,7 +232,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting::choice(
         MUST_KEEP,
-        "with `isolation`: the level that the history must keep, if not the `promised` one",
+        "with `isolation` or an adapter: the level that the history must keep, if not the `promised` one, which for an adapter is `serializable`",
         &[
             "promised",
             "read-uncommitted",

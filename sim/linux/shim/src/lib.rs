@@ -20,7 +20,12 @@ mod preload;
 mod raised;
 #[cfg(test)]
 mod span;
+#[cfg(any())]
+#[path = "voidstar.rs"]
+mod voidstar;
 
+/// The library that Antithesis's SDKs load.
+pub const VOIDSTAR: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/voidstar.so"));
 /// The shared library for programs that have a loader.
 pub const LIBRARY: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/inside.so"));
 /// The same without a libc, for static programs.

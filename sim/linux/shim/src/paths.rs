@@ -122,6 +122,11 @@ unsafe fn is_machines(path: u64) -> bool {
     if length == 0 || (unsafe { (*page()).answered[bit / 64] } | closed) >> (bit % 64) & 1 == 1 {
         return false;
     }
+    // The world has the library of Antithesis's SDKs.
+    let is = |name: &[u8]| name.iter().enumerate().all(|(index, own)| byte(index) == *own);
+    if is(b"/lib/libvoidstar.so\0") || is(b"/usr/lib/libvoidstar.so\0") {
+        return false;
+    }
     let mut rest = (length + 1..).take_while(|index| byte(*index) != 0);
     !rest.any(|index| byte(index) == b'.' && byte(index - 1) == b'/' && byte(index + 1) == b'.')
 }

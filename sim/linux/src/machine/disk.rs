@@ -38,6 +38,8 @@ pub(crate) mod tapped;
 mod volumes;
 pub(crate) mod watches;
 
+pub(super) use volumes::is_mounted;
+
 use super::branch::{self, spared};
 use super::process::loader;
 use super::time::now;
@@ -547,7 +549,7 @@ pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
 }
 
 #[expect(clippy::disallowed_methods, reason = "the page cache is the machine's")]
-fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
+pub(super) fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
     fs::write(path, bytes)
 }
 

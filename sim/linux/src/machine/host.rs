@@ -73,6 +73,8 @@ pub(crate) struct Host {
     /// Whether a file that is being executed may have lost its mode bits for that.
     pub(crate) has_hidden_program: Cell<bool>,
     pub(crate) timer_slack: std::time::Duration,
+    /// The files to which Antithesis's SDKs write.
+    pub(crate) sdk_files: Vec<String>,
     pub(crate) figures: super::process::usage::Figures,
     pub(crate) terminals: super::io::terminals::Terminals,
     pub(crate) gap: super::gaps::Gap,
@@ -132,6 +134,7 @@ impl Host {
             has_dns: Cell::new(false),
             has_hidden_program: Cell::new(false),
             timer_slack: program.timer_slack,
+            sdk_files: super::sdk::files(program),
             udp_ports: Ports::default(),
             ipc: Ipc::default(),
             fifos: RefCell::default(),
@@ -156,7 +159,9 @@ impl Host {
         };
         host.shared.with(|page| page.random = sim::node::stream("rdrand").next_u64());
         host.shared.with(|page| host.disk.lower.describe(&mut page.lower));
+        super::conversation::apply_seed(&host);
         ANSWERED.into_iter().for_each(|name| host.answer_for(name));
+        host.sdk_files.iter().filter_map(|path| path.split('/').nth(1)).for_each(|name| host.answer_for(name));
         host.disk.roots().iter().for_each(|name| host.answer_for(name));
         host.disk.lower.checkouts.names().for_each(|name| host.answer_for(&name));
         let top = host.disk.lower.checkouts.own().and_then(|own| own.iter().nth(1)?.to_str());

@@ -1,5 +1,7 @@
 //! What a container's runtime does to the current node's program: it runs commands beside it, and replaces its files.
 
+pub use super::conversation::{converse, reseed};
+
 use super::disk::Disk;
 use super::here::Here;
 use super::inspect;

@@ -20,6 +20,7 @@ pub(crate) struct Waits {
     silent: BTreeMap<NodeIndex, u32>,
     /// By active fault, the nodes that it aims at.
     pub(super) aims: BTreeMap<u32, Vec<NodeIndex>>,
+    pub(super) pause: super::pause::Pause,
 }
 
 /// What the fault with this `index` must wait for, if it would hit `nodes` now.

@@ -65,7 +65,7 @@ while os.read(0, 1):
 ";
 
 /// Has the compiled files of all worlds.
-pub(super) static FOLDER: LazyLock<PathBuf> = LazyLock::new(leftovers::new_folder);
+pub(in crate::machine) static FOLDER: LazyLock<PathBuf> = LazyLock::new(leftovers::new_folder);
 /// Where compiled files are kept while hogwash runs; `None` for a source that has none.
 static KEPT: Mutex<BTreeMap<Wanted, Option<PathBuf>>> = Mutex::new(BTreeMap::new());
 

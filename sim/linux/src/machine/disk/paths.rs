@@ -178,6 +178,9 @@ impl Thread {
 
     /// Resolves the absolute path `path`. With `follow`, also a link at its end.
     pub(crate) fn find(&self, path: &str, follow: bool) -> Answer<Resolved> {
+        if let Some(library) = crate::machine::sdk::library_at(path) {
+            return Ok(Resolved::Machine(library?));
+        }
         let follow = follow || names_directory(path);
         let mut links = 0;
         let names = |path: &str| path.split('/').rev().map(str::to_owned).collect::<Vec<_>>();

@@ -17,7 +17,7 @@ const MOUNTED: [&str; 6] = ["node_modules", ".git", ".venv", "venv", "target", "
 pub(super) const SERVER_ACCOUNTS: std::ops::Range<u32> = 1..1000;
 
 /// Whether the folder at `target` is one of those.
-pub(super) fn is_mounted(target: &str) -> bool {
+pub(in crate::machine) fn is_mounted(target: &str) -> bool {
     MOUNTED.contains(&target.rsplit('/').next().unwrap_or_default())
 }
 

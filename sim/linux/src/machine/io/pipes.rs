@@ -52,6 +52,12 @@ impl Channel {
         self.open[0].get() > 0
     }
 
+    /// Adds `bytes` that hogwash itself writes, however many they are.
+    pub(crate) fn feed(&self, bytes: &[u8]) {
+        self.bytes.borrow_mut().extend(bytes);
+        self.arrivals.set(self.arrivals.get() + 1);
+    }
+
     fn has_writer(&self) -> bool {
         self.open[1].get() > 0
     }

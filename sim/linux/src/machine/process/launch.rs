@@ -79,12 +79,22 @@ pub(crate) fn launch(
     program: &Program,
     executable: &Executable,
 ) -> Result<Rc<Thread>, Refusal> {
+    launch_with(host, program, executable, standard_descriptors())
+}
+
+/// The same with other standard `descriptors`.
+pub(crate) fn launch_with(
+    host: &Rc<Host>,
+    program: &Program,
+    executable: &Executable,
+    descriptors: BTreeMap<i32, Descriptor>,
+) -> Result<Rc<Thread>, Refusal> {
     let name = &program.command[0];
     let failed =
         |error: io::Error| Refusal::new(format!("`{name}` can't be started on {}: {error}", host.name()));
     let slot = host.free_slot().ok_or_else(|| failed(io::Error::from_raw_os_error(libc::EAGAIN)))?;
     let (folder, real) = first_folder(host, program).map_err(failed)?;
-    let process = Process::first(host, standard_descriptors());
+    let process = Process::first(host, descriptors);
     process.folder.replace(folder);
     let thread = Thread::new(&process, slot);
     let mut command = Command::new(thread.loadable(executable).map_err(failed)?);

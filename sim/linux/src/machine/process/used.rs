@@ -2,6 +2,7 @@
 
 use crate::machine::disk::paths::text_of;
 use crate::machine::disk::{Disk, checkout, read};
+use crate::machine::sdk;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -31,7 +32,7 @@ pub(crate) fn note_libraries(process: &super::Process) {
 
 /// Notes a file that a program runs or reads. An image is known by its digest.
 pub(crate) fn note_file(real: &Path, disk: &Disk) {
-    if disk.lower.image.is_none() && real.is_file() {
+    if disk.lower.image.is_none() && real.is_file() && !sdk::is_library(real) {
         sim::node::runs_file(checkout::direct(real).unwrap_or_else(|| real.to_owned()));
     }
 }
@@ -49,7 +50,7 @@ fn note_maps(pid: i32, disk: &Disk) {
     let code = maps.lines().filter(|line| line.split(' ').nth(1).is_some_and(|access| access.contains('x')));
     for path in code.filter_map(|line| line.find('/').map(|start| &line[start..])) {
         let real = disk.lower.real(&disk.seen(path.as_ref()));
-        if disk.path_of(path.as_ref()).is_none() && real.is_file() {
+        if disk.path_of(path.as_ref()).is_none() && real.is_file() && !sdk::is_library(&real) {
             sim::node::runs_file(real);
         }
     }

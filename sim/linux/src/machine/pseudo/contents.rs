@@ -131,6 +131,9 @@ impl Thread {
         if let Some(answer) = self.descriptor_in(path).and_then(|number| self.open_again(number, flags)) {
             return Some(answer);
         }
+        if flags & libc::O_ACCMODE != libc::O_RDONLY && self.process.host.sdk_files.iter().any(|file| file == path) {
+            return open(FileKind::Lines(Lines::for_messages(&self.process.host)));
+        }
         // Scripts of images write there to reach the container's log.
         if let Some(number @ ("1" | "2")) = path.strip_prefix("/proc/1/fd/") {
             return open(FileKind::Lines(Lines::new(number == "2")));
@@ -190,6 +193,9 @@ impl Thread {
     pub(crate) fn made(&self, path: &str) -> Option<Made> {
         if let Some(text) = path.strip_prefix("/etc/").and_then(|name| self.configuration(path, name)) {
             return Some(Made::Text(text));
+        }
+        if path == crate::machine::sdk::FAULTS_STOPPING {
+            return sim::fault::are_stopping().then(|| Made::Text(String::new()));
         }
         if path == FAULTS_OVER {
             return sim::fault::are_over().then(|| Made::Text(String::new()));

@@ -1,0 +1,84 @@
+//! What each replica holds in the end beside its keys: its sets, counters, logs and lists.
+
+use super::workers::offers;
+use super::{Connection, steps};
+use crate::{Trouble, mix, transactions, value};
+use sim::history::{Digest, Entry, Fact, ListStep};
+use sim::node::record;
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
+thread_local! {
+    /// By kind and key, what each replica has recorded last. Each world has its own thread.
+    static RECORDED: RefCell<BTreeMap<(&'static str, String), BTreeMap<String, String>>> = RefCell::default();
+}
+
+/// The content of a key. Replicas that agree have equal ones.
+#[derive(Debug)]
+pub(crate) enum Holding {
+    Set(String, Vec<Digest>),
+    Counter(String, i64),
+    Log(String, Vec<Entry>),
+    List(u64, Vec<u64>),
+}
+
+impl Connection {
+    pub(crate) async fn holdings(&self) -> Result<Vec<Holding>, Trouble> {
+        let (mut worker, bytes) = (self.worker().await?, self.settings.value_bytes);
+        let keys = |kind: &str| if offers(kind) { steps::keys(kind) } else { Vec::new() };
+        let mut all = Vec::new();
+        for key in keys("insert") {
+            let members = worker.list("members", &key).await?;
+            let mut values = Vec::from_iter(members.iter().map(|text| value::digest(text, bytes)));
+            values.sort_unstable();
+            all.push(Holding::Set(key, values));
+        }
+        for key in keys("add") {
+            let amount = worker.count(&key).await?;
+            all.push(Holding::Counter(key, amount));
+        }
+        for key in keys("append") {
+            let entries = steps::entries(&worker.list("read", &key).await?, bytes);
+            all.push(Holding::Log(key, entries));
+        }
+        for key in transactions::lists() {
+            let steps = worker.transact(&[ListStep::Read { key, found: None }]).await?;
+            let Some([ListStep::Read { found: Some(found), .. }]) = steps.as_deref() else {
+                return Err(Trouble::unknown("a read conflicts with a transaction"));
+            };
+            all.push(Holding::List(key, found.clone()));
+        }
+        Ok(all)
+    }
+}
+
+impl Holding {
+    /// Records it as that of the current node.
+    pub(crate) fn record(self) {
+        let replica = sim::node::name();
+        let compare = |kind, key: String, text| {
+            RECORDED.with_borrow_mut(|all| all.entry((kind, key)).or_default().insert(sim::node::name(), text));
+        };
+        match self {
+            Self::Set(key, values) => record(Fact::Hold { key, values }),
+            Self::Log(queue, entries) => record(Fact::Contents { queue, replica, entries, copy: false }),
+            Self::List(key, elements) => compare("lists", format!("list {key}"), format!("{elements:?}")),
+            Self::Counter(key, amount) => {
+                compare("counters", format!("`{key}`"), amount.to_string());
+                let id = mix::next_id();
+                record(Fact::Read { id, key, session: false });
+                record(Fact::Sum { id, amount });
+            }
+        }
+    }
+}
+
+/// Records whether the replicas have equal counters and lists. The laws of those know only one answer for each.
+pub(crate) fn compare_replicas() {
+    for ((kind, key), replicas) in RECORDED.take().into_iter().filter(|(_, replicas)| replicas.len() > 1) {
+        let ok = replicas.values().all(|text| Some(text) == replicas.values().next());
+        let all = Vec::from_iter(replicas.iter().map(|(replica, text)| format!("{text} on {replica}")));
+        let detail = if ok { String::new() } else { format!("{key} is {}", all.join(", ")) };
+        record(Fact::Check { name: format!("replicas have equal {kind}"), ok, detail });
+    }
+}

@@ -1,0 +1,158 @@
+//! The requests to an adapter beside plain reads, writes and transactions, and their facts.
+//!
+//! Each attempt is an operation of its own, since the laws would take a repeated addition for the same one.
+
+use super::Connection;
+use super::workers::Worker;
+use crate::{Trouble, mix, value};
+use serde_json::json;
+use sim::history::{Entry, Fact, Ground, Id};
+use sim::node::record;
+use sim::rng::Stream;
+use sim::time::{Instant, sleep_until, timeout};
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// The keys of each kind. With few, requests meet.
+const KEYS: u64 = 2;
+/// Requests that compete wait for the next multiple of this time, so that they arrive together.
+const BEAT_NS: u64 = 200_000_000;
+/// A lock is asked to last for this time, and is held for a part of it.
+pub(super) const LOCK_LASTS: Duration = Duration::from_secs(5);
+const LOCK_HELD: std::ops::Range<Duration> = Duration::from_millis(20)..Duration::from_secs(3);
+/// One of this many requests to a log reads it.
+const READS_ONE_IN: u64 = 4;
+
+/// A request.
+pub(crate) struct Step {
+    /// One of [`Step::KINDS`].
+    kind: &'static str,
+    key: String,
+    is_read: bool,
+    held: Duration,
+}
+
+/// The keys of the steps of this `kind`.
+pub(super) fn keys(kind: &str) -> Vec<String> {
+    let name = match kind {
+        "cas" => "swapped",
+        "add" => "counter",
+        "insert" => "set",
+        "append" => "log",
+        _ => "lock",
+    };
+    (0..KEYS).map(|number| format!("{name}{number}")).collect()
+}
+
+/// The messages of a log that has these `values`.
+pub(super) fn entries(values: &[String], bytes: usize) -> Vec<Entry> {
+    (0..).zip(values).map(|(position, text)| Entry::new(position, value::owner(text, bytes))).collect()
+}
+
+async fn await_beat() {
+    sleep_until(Instant::from_nanos(Instant::now().as_nanos().next_multiple_of(BEAT_NS))).await;
+}
+
+/// Records what `answer` says of the change `id`: whether it has had its effect, or surely none.
+fn settle(id: Id, answer: Result<bool, Trouble>) -> Result<(), Trouble> {
+    match answer {
+        Ok(true) => record(Fact::Written { id }),
+        Ok(false) | Err(Trouble::Unavailable(_)) => record(Fact::NotWritten { id }),
+        Err(_) => {}
+    }
+    answer.map(drop)
+}
+
+impl Step {
+    /// The operations by which an adapter offers them.
+    pub(super) const KINDS: [&str; 5] = ["add", "insert", "append", "cas", "lock"];
+
+    pub(super) fn draw(kind: &'static str, rng: &mut Stream) -> Self {
+        let key = rng.pick(&keys(kind)).cloned().unwrap_or_default();
+        Self { kind, key, is_read: kind == "append" && rng.below(0..READS_ONE_IN) == 0, held: rng.duration(LOCK_HELD) }
+    }
+
+    pub(super) fn writing(self) -> Self {
+        Self { is_read: false, ..self }
+    }
+
+    pub(crate) fn is_read(&self) -> bool {
+        self.is_read
+    }
+
+    /// One attempt, whose operations get their ids from `next_id`.
+    pub(crate) async fn run(&self, connection: &Connection, next_id: impl Fn() -> Id) -> Result<(), Trouble> {
+        let (mut worker, bytes) = (connection.worker().await?, connection.settings.value_bytes);
+        let (id, key) = (next_id(), self.key.clone());
+        let text = value::of(id, bytes);
+        match self.kind {
+            "add" => {
+                let amount = i64::from(id.operation() % 9 + 1);
+                record(Fact::Add { id, key, amount });
+                settle(id, worker.change(json!({"op": "add", "key": self.key, "amount": amount})).await.map(|()| true))
+            }
+            "insert" => {
+                // It replaces no value, so all must stay.
+                record(Fact::Write { id, key, value: value::digest(&text, bytes), over: Vec::new() });
+                settle(id, worker.change(json!({"op": "insert", "key": self.key, "value": text})).await.map(|()| true))
+            }
+            "append" if self.is_read => {
+                let entries = entries(&worker.list("read", &key).await?, bytes);
+                record(Fact::Fetch { queue: key, replica: connection.endpoint.node.clone(), entries });
+                Ok(())
+            }
+            "append" => {
+                record(Fact::Publish { id, queue: key });
+                let answer = worker.change(json!({"op": "append", "key": self.key, "value": text})).await;
+                match answer {
+                    Ok(()) => record(Fact::Confirm { id }),
+                    Err(Trouble::Unavailable(_)) => record(Fact::Reject { id, ground: Ground::Other }),
+                    Err(_) => {}
+                }
+                answer
+            }
+            "cas" => swap(worker, key, [id, next_id()], bytes).await,
+            _ => {
+                let (answer, answered) = oneshot::channel();
+                // It goes on after its client's timeout, since only this process may be able to unlock.
+                sim::task::spawn(hold(worker, key, self.held, answer));
+                answered.await.unwrap_or_else(|_| Err(Trouble::unknown("no answer in time")))
+            }
+        }
+    }
+}
+
+/// Reads `key`, and replaces the value that it has found.
+async fn swap(mut worker: Worker, key: String, [read, id]: [Id; 2], bytes: usize) -> Result<(), Trouble> {
+    record(Fact::Read { id: read, key: key.clone(), session: false });
+    let found = worker.get(&key, false).await?;
+    found.iter().for_each(|text| value::record_if_foreign(text, bytes));
+    let expected = Vec::from_iter(found.iter().map(|text| value::digest(text, bytes)));
+    record(Fact::Found { id: read, values: expected.clone() });
+    await_beat().await;
+    let text = value::of(id, bytes);
+    let request = json!({"op": "cas", "key": key, "expected": found, "value": text});
+    record(Fact::CompareAndSet { id, key, expected, value: value::digest(&text, bytes) });
+    settle(id, worker.flag(request).await)
+}
+
+/// Tries to take the lock `key`, and holds it for this time.
+async fn hold(mut worker: Worker, key: String, held: Duration, answer: oneshot::Sender<Result<(), Trouble>>) {
+    await_beat().await;
+    let (id, asked) = (mix::next_id(), Instant::now());
+    let (owner, token) = (id.to_string(), u64::from(id.operation()));
+    let request = json!({"op": "lock", "key": key, "owner": owner, "ms": LOCK_LASTS.as_secs() * 1000});
+    let Ok(got) = timeout(LOCK_LASTS, worker.flag(request)).await else { return };
+    let _ = answer.send(got.clone().map(drop));
+    match got {
+        Ok(false) | Err(Trouble::Unavailable(_)) => return,
+        // Counted from the request, so the lock can't have expired.
+        Ok(true) if asked.elapsed() < held => {
+            record(Fact::Acquire { lease: key.clone(), token });
+            sleep_until(asked + held).await;
+            record(Fact::Release { lease: key.clone(), token });
+        }
+        Ok(true) | Err(_) => {}
+    }
+    let _ = timeout(LOCK_LASTS, worker.change(json!({"op": "unlock", "key": key, "owner": owner}))).await;
+}
