@@ -13,6 +13,7 @@ pub(crate) mod damage;
 pub(crate) mod exits;
 pub(crate) mod failures;
 pub(crate) mod happened;
+pub(crate) mod harness;
 pub mod ledger;
 pub(crate) mod likely;
 pub(crate) mod logs;

@@ -1,10 +1,10 @@
 //! Gives the plan of a cluster a [boot](sim::boot), from which its runs branch.
 
 use crate::{aims, draws};
-use sim::boot::{BOOT, LATE, SEED};
+use sim::boot::{BOOT, ENTROPY, LATE, SEED};
 use sim::description::{Kind, Role, System, Work};
 use sim::plan::Plan;
-use sim::stack::{DRAW, Stack, program_roles};
+use sim::stack::{DRAW, RUN, Stack, program_roles};
 
 /// The role of Kubernetes' own nodes. Its controllers keep the settings with which they have started.
 const CONTROL_PLANE: &str = "control-plane";
@@ -23,7 +23,9 @@ pub(crate) fn with(plan: &Plan, stack: &dyn Stack) -> Option<Plan> {
         && system.workload.work != Work::Recording
         && !aims::are_set(plan)
         && plan.nodes.iter().all(|node| node.role != CONTROL_PLANE);
-    if limit_ns == 0 || !shows_readiness || !is_fit || system.groups().is_empty() {
+    // A harness says itself when it is ready.
+    let has_start = system.workload.work == Work::Harness || shows_readiness && !system.groups().is_empty();
+    if limit_ns == 0 || !is_fit || !has_start {
         return None;
     }
     let mut booted = plan.clone();
@@ -62,17 +64,22 @@ fn key<'a>(plan: &'a Plan, role: &str, key: &str) -> &'a str {
 fn late(plan: &Plan, system: &System, stack: &dyn Stack) -> Vec<String> {
     let is_client = |role: &&Role| role.kind.value == Kind::Client && role.ends && !role.is_awaited;
     let clients = Vec::from_iter(system.roles.iter().filter(is_client).map(|role| role.name.as_str()));
-    // A disk is prepared before the run.
-    let waits =
-        |role: &str| clients.contains(&role) && system.role(role).is_some_and(|role| !role.is_prepared);
+    // A disk is prepared before the run, with all of a role's keys but its command. A setup may do with the boot's seed.
+    let waits = |role: &str, name: &str, draw: &str| {
+        let is_prepared = system.role(role).is_none_or(|role| role.is_prepared);
+        let is_for_program =
+            name == RUN || name == "env" && (draw == "draw:seed" || key(plan, role, "setup").is_empty());
+        clients.contains(&role) && (!is_prepared || is_for_program)
+    };
     let is_for_clients = |draw: &str| {
         let mut users = plan.settings.iter().filter(|(_, text)| text.contains(&format!("{{{draw}}}")));
-        users.all(|(name, _)| name.rsplit_once('.').is_some_and(|(role, _)| waits(role)))
+        users.all(|(name, _)| name.rsplit_once('.').is_some_and(|(role, name)| waits(role, name, draw)))
     };
     let choices = draws::choices(plan, stack);
     let settings = choices.iter().map(draws::name);
     let settings = settings
         .filter(|name| name.starts_with("workload.") || name.starts_with(DRAW) && is_for_clients(name));
     let seed = is_for_clients("draw:seed").then_some(SEED);
-    settings.chain(seed).chain(clients.iter().copied()).map(str::to_owned).collect()
+    let entropy = (!clients.is_empty()).then_some(ENTROPY);
+    settings.chain(seed).chain(entropy).chain(clients.iter().copied()).map(str::to_owned).collect()
 }

@@ -71,6 +71,7 @@
 #[cfg(not(live))]
 mod aims;
 #[cfg(not(live))]
+pub mod assertions;
 mod boot;
 pub mod case;
 pub mod costs;

@@ -48,8 +48,16 @@ impl Minorities {
             Fact::FaultEnd { fault } => {
                 return self.faults.get_mut(&fault).into_iter().for_each(|seen| seen.is_over = true);
             }
-            Fact::Read { id, .. } | Fact::Write { id, .. } | Fact::Add { id, .. } | Fact::CompareAndSet { id, .. } | Fact::Publish { id, .. } | Fact::Transact { id, .. } => (id, 0),
-            Fact::Found { id, .. } | Fact::Written { id } | Fact::Confirm { id } | Fact::Commit { id, .. } => (id, 1),
+            Fact::Read { id, .. }
+            | Fact::Write { id, .. }
+            | Fact::Add { id, .. }
+            | Fact::CompareAndSet { id, .. }
+            | Fact::Publish { id, .. }
+            | Fact::Transact { id, .. } => (id, 0),
+            Fact::Found { id, .. }
+            | Fact::Written { id }
+            | Fact::Confirm { id }
+            | Fact::Commit { id, .. } => (id, 1),
             _ => return,
         };
         let Some(node) = stays_with(id) else { return };

@@ -5,6 +5,7 @@
     reason = "runs are timed and kept on the machine"
 )]
 
+use crate::assertions;
 use crate::error::ScenarioError;
 use crate::expectation::{Expectation, Judgement};
 use crate::requests::Obstacles;
@@ -14,6 +15,7 @@ use crate::trunk::{self, Mode};
 use invariants::outage::{Outage, Requests};
 use invariants::{Finding, Law, Verdict, Watch, recovers, service};
 use sim::coverage::Coverage;
+use sim::description::Workload;
 use sim::history::{Event, Observer, Sink};
 use sim::plan::Plan;
 use sim::stack::{CannotRun, Deployment, PROGRAMS, Stack};
@@ -173,6 +175,11 @@ impl RunReport {
         let by_law = || self.laws.iter().map(|law| (law.law.name.to_owned(), law));
         // Programs have no marks. Those of their clients are only triggers.
         let marks = self.coverage.marks.iter().filter(|_| !self.plan.is_programs());
+        let assertions = self
+            .coverage
+            .assertions
+            .iter()
+            .map(|(name, times)| (format!("{}{name}", assertions::PREFIX), *times));
         RunSummary {
             v: SUMMARY_VERSION,
             scenario: self.plan.scenario.clone(),
@@ -187,7 +194,7 @@ impl RunReport {
             verdicts: by_law().map(|(name, law)| (name, law.finding.verdict)).collect(),
             exercised: by_law().map(|(name, law)| (name, law.finding.exercised)).collect(),
             judgements: by_law().map(|(name, law)| (name, law.judgement)).collect(),
-            marks: marks.map(|(mark, times)| ((*mark).to_owned(), *times)).collect(),
+            marks: marks.map(|(mark, times)| ((*mark).to_owned(), *times)).chain(assertions).collect(),
             faults: hits(&self.coverage),
             cases: self.coverage.cases.iter().map(sim::coverage::Case::name).collect(),
             violations: self.broken(),
@@ -287,7 +294,8 @@ impl Watching {
         let judge = self.laws.lock().expect("no law panics").take().expect("a run ends once");
         let (outage, error) = (judge.requests.longest_outage(), judge.watch.error().map(str::to_owned));
         let why = judge.obstacles.why(plan);
-        let (mut laws, mut coverage) = (judge.finish(plan), outcome.coverage.clone());
+        let mut coverage = Coverage { assertions: judge.reached.counts.clone(), ..outcome.coverage.clone() };
+        let mut laws = judge.finish(plan);
         if let Some(names) = statics::mark(&mut coverage) {
             laws.iter_mut().for_each(|law| law.doubt(&names));
         }
@@ -346,11 +354,17 @@ struct Judge {
     watch: Watch,
     obstacles: Obstacles,
     requests: Requests,
+    reached: assertions::Reached,
 }
 
 impl Judge {
     fn new(plan: &Plan) -> Self {
-        Self { watch: Watch::new(plan), obstacles: Obstacles::default(), requests: Requests::new(plan) }
+        Self {
+            watch: Watch::new(plan),
+            obstacles: Obstacles::default(),
+            requests: Requests::new(plan),
+            reached: assertions::Reached::default(),
+        }
     }
 
     fn observe_all(&mut self, events: &[Event]) {
@@ -358,6 +372,7 @@ impl Judge {
         for event in events {
             self.obstacles.observe(event);
             self.requests.observe(event);
+            self.reached.observe(event);
         }
     }
 
@@ -381,7 +396,14 @@ impl Judge {
         let has_messages = reports
             .iter()
             .any(|report| report.law.name == invariants::messages::LAW.name && report.finding.exercised > 0);
-        reports.retain(|report| !((has_experiments || has_messages) && report.serves_nobody()));
+        // Nor do the assertions of a harness.
+        let has_assertions = *Workload::of(&plan.settings) == Workload::HARNESS
+            && reports
+                .iter()
+                .any(|report| report.law.name == invariants::checks::LAW.name && !report.is_idle());
+        reports.retain(|report| {
+            !((has_experiments || has_messages || has_assertions) && report.serves_nobody())
+        });
         reports
     }
 }

@@ -9,11 +9,11 @@ pub use crate::fault_effect::{Counted, Effect};
 pub use crate::fault_stall::Stall;
 pub use crate::file_pattern::FilePattern;
 #[cfg(not(live))]
+pub use crate::simulated::faults::pause::{EXEMPTIONS, are_stopping, exempt, pause, resume};
+#[cfg(not(live))]
 pub use crate::simulated::faults::{
     at_call, at_call_on, has_commands, hit_nodes, next_command, set_silent, waits_for_calls,
 };
-#[cfg(not(live))]
-pub use crate::simulated::faults::pause::{EXEMPTIONS, are_stopping, exempt, pause, resume};
 pub use crate::trigger::call::{CALLS, CALLS_OF_CONNECTIONS, CALLS_OF_FILES, Call, RARE_CALL};
 pub use crate::trigger::member::{Leaders, Member};
 pub use crate::trigger::message;

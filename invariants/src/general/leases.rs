@@ -79,7 +79,9 @@ impl Mutex {
             return;
         };
         let is_client = |node: NodeIndex| self.clients.get(node.0 as usize) == Some(&true);
-        holders.retain(|holder| holder.stamp.node != event.node || is_client(event.node) && holder.token != token);
+        holders.retain(|holder| {
+            holder.stamp.node != event.node || is_client(event.node) && holder.token != token
+        });
         let other = holders.iter().min_by_key(|holder| holder.stamp.node).copied();
         holders.push(new);
         if let Some(Holder { token, stamp }) = other {

@@ -47,6 +47,8 @@ struct Processes {
     stays_down: Vec<bool>,
     /// Whether the team's messages are judged. Their programs may end, and leave the restart to their supervisor.
     may_restart: bool,
+    /// Whether it is a harness, whose containers may end well.
+    may_end_well: bool,
     /// By node, its role if that is an unedited program.
     programs: Vec<Option<String>>,
     /// Last events by node.
@@ -75,6 +77,7 @@ impl Processes {
             programs: plan.nodes.iter().map(|node| program(&node.role)).collect(),
             names: Names::of(plan),
             may_restart: Workload::of(&plan.settings).work == Work::Flows,
+            may_end_well: Workload::of(&plan.settings).work == Work::Harness,
             stays_down: plan.nodes.iter().map(|node| restart(&node.role) == Some("never")).collect(),
             excuses: plan.faults.iter().map(|fault| fault.inject.kind().excuses).collect(),
             excused: BTreeSet::new(),
@@ -201,6 +204,7 @@ impl Processes {
     fn is_planned(&self, node: usize) -> bool {
         let is_done = self.log.get(node).is_some_and(|log| log.ended == Some(ProgramEnd::Exited(0)));
         self.may_restart && (is_done || self.stays_down.get(node) == Some(&false))
+            || self.may_end_well && is_done
     }
 
     /// Remembers a node's last events.

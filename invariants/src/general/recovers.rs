@@ -1,5 +1,6 @@
 //! `recovers`: after the faults end, the service serves requests again, and finishes its work within the time limit.
 
+mod harness;
 mod once;
 mod served;
 
@@ -10,6 +11,7 @@ use crate::tolerances::SERVED_WITHIN_NS;
 use crate::verdict::Violations;
 use crate::{Bound, Invariant, Keepers, Law, Outcome};
 use served::Served;
+use sim::description::{Work, Workload};
 use sim::duration_text;
 use sim::history::{Event, Fact, Id};
 use sim::plan::{NodePlan, Plan};
@@ -22,7 +24,10 @@ pub const LAW: Law = Law {
     sentence: "once faults end, requests are served as before, and the backlog clears in time",
     needs: "programs that get ready, a request that succeeds, and the end of all faults",
     survives: &[Bound::MinorityOfDisks(Keepers::Queue), Bound::MinorityOfDisks(Keepers::Replicas)],
-    make: |plan| Box::new(Recovers::new(plan)),
+    make: |plan| match Workload::of(&plan.settings).work {
+        Work::Harness => Box::new(harness::LastCommand::new(plan)),
+        _ => Box::new(Recovers::new(plan)),
+    },
 };
 
 struct Recovers {

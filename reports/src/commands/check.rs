@@ -1,5 +1,7 @@
 //! `hogwash check`: checks scenario, plan and review files.
 
+mod adapter;
+
 use crate::cli::CheckArgs;
 use crate::exit::Exit;
 use crate::program::Program;
@@ -43,6 +45,11 @@ pub(crate) fn check(program: &Program, arguments: &CheckArgs) -> Result<Exit> {
 fn check_all(program: &Program, arguments: &CheckArgs) -> Result<Exit> {
     let mut exit = Exit::Success;
     for path in &arguments.files {
+        if arguments.adapter {
+            let own = adapter::check(program, &path.to_string_lossy())?;
+            exit = if own == Exit::Success { exit } else { own };
+            continue;
+        }
         match read(program, path) {
             Ok(Valid { what, digests }) if program.json() => {
                 let mut line = json!({"v": 1, "type": "checked", "path": path, "what": what, "problems": []});

@@ -309,6 +309,7 @@ fn finished(
         "violated": summary.violated, "expected": summary.expected, "cut-off": summary.cut_off, "errors": summary.errors,
         "bugs": summary.bugs, "not-deterministic": summary.not_deterministic, "distinct": distinct,
         "failures": failures, "unreadable": how.started.unreadable, "missing": summary.missing, "marks": summary.marks,
+        "assertions": summary.assertions,
         "never-reached": never_reached(program, summary), "faults": exercised::hits(summary),
         "never-tried": crate::batch::untried::json(&crate::batch::untried::tables(program.stack.as_ref(), summary)),
         "never-fired": exercised::never_fired(program, summary), "never-happened": results.idle,
@@ -418,14 +419,21 @@ fn show_expected(program: &Program, summary: &Summary, started: &Started) {
 
 /// The service's marks that no run reached, in the service's order.
 fn never_reached(program: &Program, summary: &Summary) -> Vec<&'static str> {
-    let marks = program.stack.marks().iter().copied();
+    // A batch of programs has assertions in their place.
+    let marks = program
+        .stack
+        .marks()
+        .iter()
+        .copied()
+        .filter(|_| summary.assertions.is_empty() || !summary.marks.is_empty());
     marks.filter(|mark| !summary.marks.contains_key(*mark)).collect()
 }
 
 fn show_marks(program: &Program, summary: &Summary, required: bool) {
+    crate::batch::assertions::show(&summary.assertions, required || program.common.verbose > 0);
     let listed = program.stack.marks().len();
     // Unedited programs have none.
-    if summary.marks.is_empty() && (listed == 0 || !required) {
+    if summary.marks.is_empty() && (listed == 0 || !required || !summary.assertions.is_empty()) {
         return;
     }
     let never = never_reached(program, summary);
@@ -444,7 +452,9 @@ fn show_marks(program: &Program, summary: &Summary, required: bool) {
 
 /// The exit code. With `all_marks`, an unreached mark counts like a violation.
 pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finished: &Finished) -> Exit {
-    let blind = how.all_marks && !never_reached(program, summary).is_empty();
+    let unreached = never_reached(program, summary).len()
+        + crate::batch::assertions::never_reached(&summary.assertions).len();
+    let blind = how.all_marks && unreached > 0;
     let unreadable = !how.started.unreadable.is_empty();
     let is_doubted = summary.undecided > 0 && summary.marks.contains_key(scenarios::statics::MARK);
     let capped: u64 = how.sweeps.iter().map(Swept::capped).sum();

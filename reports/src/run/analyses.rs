@@ -25,6 +25,7 @@ const ALL: &[fn(&Subject<'_>) -> Analysis] = &[
     unsynced::analysis,
     clues::analysis,
     calls::analysis,
+    super::harness::analysis,
     system::analysis,
     software::analysis,
 ];

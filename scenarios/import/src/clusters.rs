@@ -212,6 +212,7 @@ pub(super) fn arrange(mut project: Project, arguments: &Selection) -> Result<Pro
     let Some(chosen) = choose(&project, &groups, arguments.tests_cluster) else { return Ok(project) };
     let group = groups.remove(chosen);
     let workload = match group.workload() {
+        _ if project.driven.is_some() => Vec::new(),
         _ if project.workload.iter().any(|(key, value)| key == "client" && value == "\"none\"") => Vec::new(),
         Err(error) if !arguments.tests_cluster => {
             project.notes.push(error.to_string());

@@ -11,6 +11,7 @@ mod clusters;
 mod command;
 mod compose;
 mod dockerfile;
+mod driven;
 mod fields;
 mod files;
 mod kubernetes;
@@ -102,6 +103,8 @@ pub struct Project {
     tested: Option<clusters::Tested>,
     /// Set if the team's own messages are followed, with the seconds that its brokers need to start.
     pipeline: Option<(pipeline::Pipeline, u64)>,
+    /// Set if an adapter or a harness drives the system.
+    driven: Option<driven::Driven>,
     /// Host names of the other services, and why each is left out.
     absent: Vec<(Vec<String>, String)>,
     /// The host names of the mail servers for developers.
@@ -196,7 +199,7 @@ impl Project {
         services.iter().for_each(|service| service.note_env_file(&outside));
         let hidden = outside.hidden(&secrets::project_names(name.as_deref(), &whole));
         notes.iter_mut().for_each(|note| *note = printable(note, &hidden));
-        let project = Self {
+        let mut project = Self {
             title: title(name.or_else(|| arguments.tests_cluster.then(|| by_services(&services))), &whole),
             prefix: project,
             hidden,
@@ -209,6 +212,7 @@ impl Project {
             cluster,
             tested: None,
             pipeline: None,
+            driven: None,
             absent,
             mail_hosts,
             workload,
@@ -220,6 +224,7 @@ impl Project {
             notes,
             missing_application,
         };
+        driven::arrange(&mut project, arguments)?;
         clusters::arrange(project, arguments)
     }
 
@@ -347,6 +352,9 @@ impl Project {
 
     /// The faults of a scenario, as its file has them, from which each seed draws some.
     pub fn faults(&self) -> String {
+        if let Some(driven) = &self.driven {
+            return driven.faults();
+        }
         match &self.pipeline {
             Some((pipeline, _)) => pipeline.faults(),
             None => self.tested.as_ref().map_or(clusters::ANY_FAULTS.to_owned(), clusters::Tested::faults),

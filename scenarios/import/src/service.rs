@@ -391,10 +391,10 @@ impl Service {
     }
 }
 
-/// The role of the service `name`. The nodes of the role `client` are those of the workload.
+/// The role of the service `name`. The nodes of the role `client` are those of the workload, whose keys begin with `workload.`.
 pub(super) fn role(name: &str) -> String {
     let role = role_name(name).unwrap_or_else(|| "service".to_owned());
-    if role == CLIENT_ROLE { format!("{role}-app") } else { role }
+    if role == CLIENT_ROLE || role == "workload" { format!("{role}-app") } else { role }
 }
 
 /// Refuses services whose roles would have the same name.

@@ -87,7 +87,9 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
         project.workload.iter().find(|(name, _)| name == key).map(|(_, value)| value.trim_matches('"'))
     };
     let (named, named_port) = given("target").and_then(|target| named(project, target)).unzip();
-    if project.pipeline.is_some() {
+    if project.driven.is_some() {
+        stores.clear();
+    } else if project.pipeline.is_some() {
         crate::pipeline::Pipeline::workload().into_iter().for_each(|(name, value)| key(name, value, ""));
     } else if let Some(tested) = &project.tested {
         tested.workload.iter().for_each(|(name, value)| key(name, value.clone(), ""));

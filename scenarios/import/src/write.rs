@@ -17,7 +17,7 @@ const FILLED: [&str; 4] = ["run", "entrypoint", "setup", "texts"];
 const OF_DOCKER: [&str; 4] = ["container", "restart", "ready", "aliases"];
 /// Keys with names and paths, which are needed before secrets are filled in.
 const NAMES: &str = "cluster hostname image digest product volumes files folder folders aliases after networks tmpfs shared restart filesystem memory domains \
-    read-only writable stop-signal stand-in answers client target replicas absent caches description rules";
+    read-only writable stop-signal stand-in answers client adapter exempt target replicas absent caches description rules";
 
 /// The scenario file for a place in `folder`.
 pub(super) fn scenario(project: &Project, folder: &Path) -> String {
@@ -28,7 +28,9 @@ pub(super) fn scenario(project: &Project, folder: &Path) -> String {
         &format!("Made by `hogwash import {file}`. This file is yours: change it as you like."),
     );
     let _ = writeln!(text, "name = {}", quoted(&project.title));
+    let own_timing = project.driven.as_ref().and_then(crate::driven::Driven::timing);
     text.push_str(&match &project.pipeline {
+        _ if own_timing.is_some() => own_timing.unwrap_or_default(),
         Some((_, start)) => crate::pipeline::Pipeline::timing(*start),
         None => project.tested.as_ref().map_or("duration = \"30s\"\n".to_owned(), clusters::Tested::timing),
     });

@@ -15,6 +15,7 @@ mod clocks;
 mod clusters;
 mod dense;
 mod files;
+mod harness;
 mod hurry;
 mod journal;
 mod mixes;
@@ -189,12 +190,15 @@ impl Sweep<'_> {
         }
         let Some(probe) = &probe else { return self.of_single(swept, runs) };
         let (Probe { plan, tried, census, .. }, (system, clusters)) = (probe, probe.system());
-        if !(system.is_cluster || census.has_failed && plan.boot().is_some()) {
+        if !(system.is_cluster || system.is_harness() || census.has_failed && plan.boot().is_some()) {
             return self.of_single(swept, runs);
         }
         self.open_journal(census, &mut swept)?;
         if let Some(state) = self.obstacle(census, &[tried], runs)? {
             return Ok(Swept { state, ..swept });
+        }
+        if system.is_harness() {
+            return Ok(self.of_harness(&system, &clusters, census, swept, runs));
         }
         self.of_cluster(system, &clusters, census, swept, runs)
     }
@@ -531,7 +535,10 @@ impl Sweep<'_> {
         }
         let shown = plan.faults[first..].iter().filter(|fault| missed || !faults.idle.contains(&fault.name));
         let shown = match strike.family {
-            Family::Dense => dense::words(&plan, &Vec::from_iter(shown), self.work.stack.as_ref()),
+            Family::Dense => {
+                let words = dense::words(&plan, &Vec::from_iter(shown), self.work.stack.as_ref());
+                words.into_iter().chain(self.need_of_disks(system, &plan, &result)?).collect()
+            }
             _ => shown.map(|fault| describe::fault_in(&plan, fault)).collect(),
         };
         let mut run = Run::of(&plan.scenario, &plan);

@@ -72,6 +72,8 @@ pub struct Summary {
     pub missing: Vec<(String, String)>,
     /// Number of runs that reached each mark. Marks that no run reached are absent.
     pub marks: BTreeMap<String, u64>,
+    /// The same for the [assertions](crate::assertions) of programs, with 0 for those that are only known.
+    pub assertions: BTreeMap<String, u64>,
     /// By scenario, kind of fault and role: number of nodes hit.
     pub faults: BTreeMap<String, Hits>,
     /// Names of the [cases](sim::coverage::Case) that any run tried.
@@ -214,8 +216,13 @@ impl Tally {
         let summary = &mut self.summary;
         summary.sim_ns = summary.sim_ns.saturating_add(run_summary.sim_ns);
         summary.events += run_summary.events;
-        for mark in run_summary.marks.keys() {
-            *summary.marks.entry(mark.clone()).or_default() += 1;
+        for (mark, times) in &run_summary.marks {
+            match mark.strip_prefix(crate::assertions::PREFIX) {
+                Some(name) => {
+                    *summary.assertions.entry(name.to_owned()).or_default() += u64::from(*times > 0)
+                }
+                None => *summary.marks.entry(mark.clone()).or_default() += 1,
+            }
         }
         summary.cases.extend(run_summary.cases.iter().cloned());
         let faults = summary.faults.entry(run.scenario.clone()).or_default();

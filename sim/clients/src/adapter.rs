@@ -132,11 +132,15 @@ impl Connection {
         let is_last = id.client() == LAST_CLIENT;
         match &answer {
             Ok(Some(steps)) => record(Fact::Commit { id, steps: steps.clone() }),
-            Ok(None) | Err(Trouble::Unavailable(_)) => record(Fact::Abort { id, failed: answer.is_err() || is_last }),
+            Ok(None) | Err(Trouble::Unavailable(_)) => {
+                record(Fact::Abort { id, failed: answer.is_err() || is_last })
+            }
             Err(_) => {}
         }
         match answer? {
-            None if is_last => Err(Trouble::unavailable("the last read of a list conflicts with a transaction")),
+            None if is_last => {
+                Err(Trouble::unavailable("the last read of a list conflicts with a transaction"))
+            }
             _ => Ok(()),
         }
     }
@@ -144,7 +148,8 @@ impl Connection {
 
 impl Worker {
     async fn get(&mut self, key: &str, is_local: bool) -> Result<Option<String>, Trouble> {
-        let read = |value: &Value| if value.is_null() { Some(None) } else { Some(Some(value.as_str()?.to_owned())) };
+        let read =
+            |value: &Value| if value.is_null() { Some(None) } else { Some(Some(value.as_str()?.to_owned())) };
         self.call(json!({"op": "get", "key": key, "local": is_local}), "a text or null", read).await
     }
 
@@ -166,7 +171,9 @@ impl Worker {
 
     /// The values of a set or a log.
     async fn list(&mut self, operation: &str, key: &str) -> Result<Vec<String>, Trouble> {
-        let read = |value: &Value| serde_json::from_value::<Option<_>>(value.clone()).ok().map(Option::unwrap_or_default);
+        let read = |value: &Value| {
+            serde_json::from_value::<Option<_>>(value.clone()).ok().map(Option::unwrap_or_default)
+        };
         self.call(json!({"op": operation, "key": key}), "a list of texts", read).await
     }
 
@@ -185,7 +192,9 @@ impl Worker {
         };
         let read = |value: &Value| match value {
             Value::Null => Some(None),
-            Value::Array(all) if all.len() == steps.len() => steps.iter().zip(all).map(done).collect::<Option<_>>().map(Some),
+            Value::Array(all) if all.len() == steps.len() => {
+                steps.iter().zip(all).map(done).collect::<Option<_>>().map(Some)
+            }
             _ => None,
         };
         let request = json!({"op": "transact", "steps": Vec::from_iter(steps.iter().map(written))});
@@ -252,7 +261,8 @@ mod tests {
 
     #[test]
     fn an_offer_needs_its_counterpart() {
-        let checked = |words: &str| check_offers(&Vec::from_iter(words.split_whitespace().map(str::to_owned)));
+        let checked =
+            |words: &str| check_offers(&Vec::from_iter(words.split_whitespace().map(str::to_owned)));
         assert_eq!(checked("get put cas leads"), Ok(()));
         assert_eq!(checked("transact"), Ok(()));
         assert_eq!(checked("get put add").unwrap_err(), "`add` without `count`");

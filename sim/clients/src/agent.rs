@@ -4,7 +4,9 @@ use super::lines::is_nobody_served;
 use super::operations::{Caller, LAST_CLIENT};
 use super::patience::Patience;
 use super::settings::{Endpoint, LAST_KEY, Settings};
-use super::{Connection, Protocol, Trouble, Why, adapter, leader, messages, reread, staying, transactions, value};
+use super::{
+    Connection, Protocol, Trouble, Why, adapter, leader, messages, reread, staying, transactions, value,
+};
 use sim::history::{Digest, Fact, FailureKind, Id};
 use sim::node::record;
 use sim::stack::{Deployment, Process, Task};
@@ -98,7 +100,11 @@ async fn answer(settings: &Settings, endpoint: &Endpoint, question: &[u8]) -> St
     digest
 }
 
-async fn hold(settings: &Settings, endpoint: &Endpoint, connection: &mut Connection) -> Result<Vec<(String, Vec<Digest>)>, Trouble> {
+async fn hold(
+    settings: &Settings,
+    endpoint: &Endpoint,
+    connection: &mut Connection,
+) -> Result<Vec<(String, Vec<Digest>)>, Trouble> {
     let mut held = Vec::new();
     for key in settings.all_keys() {
         if !connection.keeps_data() {

@@ -86,7 +86,9 @@ pub(super) fn watch(process: &Process) {
     let as_clients = |protocol: Protocol| {
         let product = protocol.workload().product();
         // Workloads without a product have nothing in common.
-        let is_alike = |store: &&Settings| store.protocol == protocol || product.is_some() && store.protocol.workload().product() == product;
+        let is_alike = |store: &&Settings| {
+            store.protocol == protocol || product.is_some() && store.protocol.workload().product() == product
+        };
         stores.iter().filter(is_alike).find_map(|store| {
             let own =
                 store.targets.iter().chain(&store.replicas).find(|endpoint| endpoint.node == node.name)?;

@@ -3,7 +3,9 @@
 use super::pool::Pool;
 use super::restraint::{Restraint, SHED};
 use super::settings::{self, Endpoint, Settings};
-use super::{Protocol, Trouble, Why, adapter, generations, messages, mix, staying, transactions, value, watched};
+use super::{
+    Protocol, Trouble, Why, adapter, generations, messages, mix, staying, transactions, value, watched,
+};
 use sim::history::{Digest, Fact, Id, Then};
 use sim::node::record;
 use sim::rng::Stream;
@@ -329,9 +331,10 @@ impl Caller {
             Ask::Transact(script) => {
                 timeout(left(), script.run(&mut connection, settings, id)).await.map_err(unanswered)??
             }
-            Ask::Step(step) => {
-                timeout(left(), connection.step(step, mix::next_id)).await.map_err(unanswered)?.map(|()| id.digest())?
-            }
+            Ask::Step(step) => timeout(left(), connection.step(step, mix::next_id))
+                .await
+                .map_err(unanswered)?
+                .map(|()| id.digest())?,
             Ask::Write { key, .. } | Ask::Read { key } if !connection.keeps_data() => {
                 timeout(left(), connection.get(key, false)).await.map_err(unanswered)??;
                 Digest::of(b"")

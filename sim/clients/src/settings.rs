@@ -256,7 +256,8 @@ impl Settings {
                 && main.targets.iter().any(|one| one.node == node.name)
         };
         let may_be_led = main.targets.len() > 2 || deployment.nodes.iter().any(is_led);
-        main.may_have_leader = main.is_spread && (protocol == Protocol::Http && may_be_led || protocol == Protocol::Adapter);
+        main.may_have_leader =
+            main.is_spread && (protocol == Protocol::Http && may_be_led || protocol == Protocol::Adapter);
         let beside = main.all_beside(deployment);
         std::iter::once(main).chain(beside).filter(|settings| !settings.targets.is_empty()).collect()
     }
@@ -278,7 +279,8 @@ impl Settings {
     /// The settings for the store at `url`, such as `postgres://user:password@db:5432/shop`.
     fn beside(&self, deployment: &Deployment, url: &str) -> Option<Self> {
         let (scheme, rest) = url.split_once("://")?;
-        let protocol = Protocol::of(scheme).filter(|protocol| !protocol.is_broker() && *protocol != Protocol::Adapter)?;
+        let protocol = Protocol::of(scheme)
+            .filter(|protocol| !protocol.is_broker() && *protocol != Protocol::Adapter)?;
         let (login, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
         let (host, database) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
         let database = database.trim_start_matches('/');
@@ -316,13 +318,17 @@ impl Settings {
         let runs_a_program = |node: &&NodePlan| deployment.program(&node.role, RUN).is_some();
         let is_outside = |node: &NodePlan| deployment.program(&node.role, "outside") == Some("true");
         let adapter = deployment.workload().adapter(deployment.setting(Workload::ADAPTER_KEY));
-        let mut nodes = deployment.nodes.iter().filter(|node| !node.is_client() && !is_outside(node) && Some(&*node.role) != adapter);
+        let mut nodes = deployment
+            .nodes
+            .iter()
+            .filter(|node| !node.is_client() && !is_outside(node) && Some(&*node.role) != adapter);
         let first = nodes.clone().find(runs_a_program).or_else(|| nodes.next()).map(|node| node.role.clone());
         let given = u16::try_from(whole("workload.port")).ok().filter(|port| *port > 0);
         // With other protocols, `ready` may be the port of a health check.
         let is_served = matches!(protocol, Protocol::Web | Protocol::Adapter);
-        let ready =
-            |role: &str| deployment.program(role, "ready")?.parse().ok().filter(|port| is_served && *port > 0);
+        let ready = |role: &str| {
+            deployment.program(role, "ready")?.parse().ok().filter(|port| is_served && *port > 0)
+        };
         let port = |role: &str| given.or_else(|| ready(role)).unwrap_or(protocol.about().port);
         let targets = or(text("workload.target"), first.unwrap_or_default());
         let replicas = or(text("workload.replicas"), targets.clone());
@@ -391,7 +397,12 @@ impl Settings {
     /// All keys, including the one that is written after the faults.
     pub(super) fn all_keys(&self) -> impl Iterator<Item = String> {
         let later = super::generations::later_keys(self);
-        (0..self.keys).map(key).chain(later).chain(super::staying::keys(self)).chain(super::adapter::swapped_keys(self)).chain([LAST_KEY.to_owned()])
+        (0..self.keys)
+            .map(key)
+            .chain(later)
+            .chain(super::staying::keys(self))
+            .chain(super::adapter::swapped_keys(self))
+            .chain([LAST_KEY.to_owned()])
     }
 }
 

@@ -3,9 +3,9 @@
 //! Users leave a node at its first timeout, so they would miss a deposed leader that still answers. These clients aren't users:
 //! their answers are judged, and their failures are no outage. Each writes only its own keys, so it hides no lost write.
 
+use super::operations::Ask;
 use super::pool::Pool;
 use super::settings::{self, Endpoint, Settings};
-use super::operations::Ask;
 use super::{Protocol, adapter, generations, value, watched};
 use sim::fault::{Cause, Fault, Inject, Member};
 use sim::history::{Digest, Fact, Id};
@@ -242,10 +242,13 @@ impl Staying {
         let (Self { settings, endpoint, slot, pool, .. }, id) = (self, self.next_id());
         let mut connection = pool.take(settings, endpoint).await.ok()?;
         // Plain writes matter most, since the other clients that stay read them.
-        if settings.protocol == Protocol::Adapter && (id.operation() % 2 == 0 || !adapter::has_keys(settings)) {
+        if settings.protocol == Protocol::Adapter && (id.operation() % 2 == 0 || !adapter::has_keys(settings))
+        {
             match adapter::draw(settings, &mut sim::node::stream(&format!("stay/{id}"))) {
                 Some(Ask::Step(step)) => return connection.step(&step, || self.next_id()).await.ok(),
-                Some(Ask::Transact(script)) => return script.run(&mut connection, settings, id).await.ok().map(drop),
+                Some(Ask::Transact(script)) => {
+                    return script.run(&mut connection, settings, id).await.ok().map(drop);
+                }
                 _ => {}
             }
         }
@@ -278,6 +281,8 @@ impl Staying {
             pool.give_back(endpoint, connection);
             Some(())
         };
-        self.may_ask() && adapter::has_keys(settings) && timeout(settings.timeout, read).await.is_ok_and(|done| done.is_some())
+        self.may_ask()
+            && adapter::has_keys(settings)
+            && timeout(settings.timeout, read).await.is_ok_and(|done| done.is_some())
     }
 }

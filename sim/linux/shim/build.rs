@@ -32,7 +32,11 @@ fn main() {
     // For programs without a loader: needs no libc, and no loader except to relocate it.
     let standalone = "-Clink-arg=-Wl,-z,now,-z,defs,-z,norelro,-Bsymbolic,-e,bare_begin";
     compile(PRELOAD, &folder.join("bare.so"), &["--cfg", "bare", "-Clink-arg=-nostdlib", standalone]);
-    compile(VOIDSTAR, &folder.join("voidstar.so"), &["-Clink-arg=-nostdlib", "-Clink-arg=-Wl,-soname,libvoidstar.so"]);
+    compile(
+        VOIDSTAR,
+        &folder.join("voidstar.so"),
+        &["-Clink-arg=-nostdlib", "-Clink-arg=-Wl,-soname,libvoidstar.so"],
+    );
     // It takes its few functions from whichever libc the JVM has.
     fit(AGENT, &folder.join("agent.so"), span::AGENT_PAGES, &["-Clink-arg=-nostdlib"]);
     fit(

@@ -27,6 +27,9 @@ thread_local! {
 /// Records a line of a program's output: a fact, or else a note.
 pub(crate) fn record(line: &str) {
     tracing::debug!(target: "hogwash_output", "{}", node::with_mask(|mask| mask.conceal(line)));
+    if crate::harness::hear(line) {
+        return;
+    }
     let fact = clients::fact(line).unwrap_or_else(|| Fact::Note { text: line.to_owned() });
     clients::notice(&fact);
     crate::jobs::notice(&fact);

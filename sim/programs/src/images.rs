@@ -72,3 +72,8 @@ pub(crate) fn furnish(program: &mut Program, image: &images::Image, node: &str) 
         program.texts.entry(USERS.to_owned()).or_insert(all);
     }
 }
+
+/// Whether the image in the archive or folder `image` has a file or folder at `path`.
+pub fn has_file(image: &std::path::Path, path: &str) -> bool {
+    linux::open_image(image).is_ok_and(|image| image.file(path).is_some())
+}

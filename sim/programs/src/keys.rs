@@ -82,6 +82,10 @@ pub(crate) const PROGRAM: &[Setting] = &[
         "what it is there for: faults hit a `server`, and spare a `client`. A `job` prepares something and ends; a `test` has passed if it ends well. `auto` goes by `once` and `after`",
         &Kind::WORDS,
     ),
+    text(
+        crate::harness::EXEMPT,
+        "the faults that don't happen if they aim at it, separated by spaces: `network`, `kill`, `pause` or `stop`",
+    ),
     Setting::choice(
         RESTART,
         "who starts a process again that ended by itself: `kubernetes` and `docker` wait ever longer, `systemd` gives up after 5 starts in 10 s, `on-failure` is `docker` unless the exit code is 0",

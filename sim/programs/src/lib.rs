@@ -4,6 +4,8 @@
 #![cfg_attr(all(hogwash_lean, not(live)), expect(dead_code, reason = "only the judge rehearses changes"))]
 
 #[cfg(not(live))]
+mod adapter;
+#[cfg(not(live))]
 mod changes;
 #[cfg(not(live))]
 mod command;
@@ -18,6 +20,8 @@ mod facts;
 mod fleet;
 #[cfg(not(live))]
 mod formation;
+#[cfg(not(live))]
+mod harness;
 #[cfg(not(live))]
 mod health;
 #[cfg(not(live))]

@@ -14,6 +14,7 @@ pub use software::{Software, software};
 use crate::command::Target;
 use crate::effects;
 use crate::facts;
+use crate::harness;
 use crate::keys::PROGRAM;
 use crate::starts::{Extent, Preparation, StartCache, Starts};
 use crate::{changes, judging, kube, lessons, rehearsal};
@@ -73,6 +74,7 @@ impl<S: Stack> Hosting<S> {
             .chain(clients::SETTINGS)
             .chain(effects::SETTINGS)
             .chain(crate::costs::SETTINGS)
+            .chain(harness::SETTINGS)
             .chain(host::SETTINGS)
             .chain(boot::SETTINGS)
             .copied()
@@ -142,6 +144,7 @@ impl<S: Stack> Stack for Hosting<S> {
 
     fn check_settings(&self, changed: &BTreeMap<String, String>) -> Result<(), String> {
         host::check(changed)?;
+        harness::check_settings(changed)?;
         sim::description::check_keys(changed)?;
         self.own.check_settings(changed).and_then(|()| clients::check_settings(changed))
     }
@@ -165,7 +168,8 @@ impl<S: Stack> Stack for Hosting<S> {
                 self.keys(&changed, node).check(self.sources.as_deref())?;
             }
         }
-        Ok(())
+        crate::adapter::check(deployment)?;
+        harness::check(deployment, |node| self.keys(deployment, node).program(Extent::Whole)?.ok())
     }
 
     fn prepare(
@@ -253,6 +257,11 @@ impl<S: Stack> Stack for Hosting<S> {
                 let _ = poisoning.await;
             });
         }
+        if harness::is_used(&client.deployment) {
+            let program = |node: &NodePlan| self.keys(&client.deployment, node).program(Extent::Whole)?.ok();
+            let commands = (client.index == 0).then(|| harness::commands(&client.deployment, program).ok());
+            return Box::pin(harness::client(client, commands.flatten().unwrap_or_default()));
+        }
         if let Some(rehearsing) = crate::fleet::rehearsal(self, &client.deployment) {
             return rehearsing;
         }
@@ -287,7 +296,9 @@ impl<S: Stack> Stack for Hosting<S> {
     }
 
     fn drained(&self, deployment: Arc<Deployment>) -> Task<bool> {
-        let own = if brings_clients(&deployment) {
+        let own = if harness::is_used(&deployment) {
+            Box::pin(harness::drained(deployment))
+        } else if brings_clients(&deployment) {
             clients::drained(deployment)
         } else {
             self.own.drained(deployment)

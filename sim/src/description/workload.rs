@@ -55,8 +55,15 @@ pub struct Workload {
 }
 
 /// The workloads that belong to no product.
-const GENERAL: &[Workload] =
-    &[Workload::NONE, Workload::HTTP, Workload::WEB, Workload::APP, Workload::MESSAGES, Workload::ADAPTER, Workload::HARNESS];
+const GENERAL: &[Workload] = &[
+    Workload::NONE,
+    Workload::HTTP,
+    Workload::WEB,
+    Workload::APP,
+    Workload::MESSAGES,
+    Workload::ADAPTER,
+    Workload::HARNESS,
+];
 
 impl Workload {
     /// The setting that names it.
@@ -77,6 +84,10 @@ impl Workload {
     pub const HARNESS: Self = Self { work: Work::Harness, ..Self::of_keys("harness") };
     /// The setting that names the role of the adapter.
     pub const ADAPTER_KEY: &str = "workload.adapter";
+    /// The setting for how long a harness's drivers are started and faults hit, and its default.
+    pub const DRIVE_FOR: (&str, &str) = ("workload.drive-for", "20s");
+    /// The [mark](crate::coverage) that a harness reaches at the start of each driver, and again and again while one runs.
+    pub const DRIVER_RUNS: &str = "a driver runs";
 
     pub(super) const fn of_keys(name: &'static str) -> Self {
         Self { name, work: Work::Keys, is_http: false, rereads: false, asks_for_copies: false, cure: None }

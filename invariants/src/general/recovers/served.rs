@@ -180,9 +180,10 @@ impl Served {
             }
             Fact::Await { program, .. } => drop(seen.awaited.insert((event.node.0, program.clone()))),
             Fact::Ready { program, .. } => drop(seen.awaited.remove(&(event.node.0, program.clone()))),
-            Fact::Check { .. } | Fact::Done { .. } | Fact::Acquire { .. } => {
-                seen.worked_ns = Some(event.at_ns)
-            }
+            Fact::Check { .. }
+            | Fact::Done { .. }
+            | Fact::Acquire { .. }
+            | Fact::Assertion { hit: true, is_mark: false, .. } => seen.worked_ns = Some(event.at_ns),
             Fact::Stall { .. } => seen.last_stall_ns = Some(event.at_ns),
             Fact::InvalidFact { .. } => seen.has_invalid_fact = true,
             _ => self.once.observe(event),

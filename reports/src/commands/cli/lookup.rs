@@ -50,6 +50,9 @@ pub struct CheckArgs {
     /// Scenario, plan or review files
     #[arg(required_unless_present_any = ["explain", "about"])]
     pub files: Vec<PathBuf>,
+    /// Run the adapter of each scenario or compose file without faults, and say what is wrong with it
+    #[arg(long, requires = "files")]
+    pub adapter: bool,
     /// Explain every key of scenario and review files, with examples
     #[arg(long)]
     pub explain: bool,

@@ -4,6 +4,7 @@ use super::forms::own_keys;
 use super::yaml::{entries, items, text, texts};
 use super::{ignored, rules, words};
 use crate::dockerfile::Recipe;
+use crate::driven;
 use crate::files::{self, read_text};
 use crate::model::{Condition, Container, Deployment, Health, Port, Volume};
 use crate::secrets::Outside;
@@ -261,8 +262,19 @@ fn deployment(name: &str, service: &Value, document: &Value) -> Result<Deploymen
         cpus: cores.filter(|cores| *cores >= 0.001 && cores.fract() > 0.0),
         memory: either(&["resources", "limits", "memory"], "mem_limit").and_then(|memory| bytes(&memory)),
         profiles: service.get("profiles").map(texts).unwrap_or_default(),
-        own: own_keys(service),
+        own: with_exemptions(own_keys(service), service),
     })
+}
+
+/// The `own` keys of `service`, with the faults from which its labels exempt it.
+fn with_exemptions(mut own: Vec<(String, String)>, service: &Value) -> Vec<(String, String)> {
+    let label = entries(service.get("labels")).find(|(name, _)| driven::LABELS.contains(&name.as_str()));
+    if let Some((_, value)) = label.filter(|_| own.iter().all(|(key, _)| key != driven::EXEMPT)) {
+        let words =
+            Some(driven::exemptions(&text(value).unwrap_or_default())).filter(|words| !words.is_empty());
+        own.extend(words.map(|words| (driven::EXEMPT.to_owned(), crate::write::quoted(&words))));
+    }
+    own
 }
 
 fn recipe(build: &Value) -> Result<Recipe> {

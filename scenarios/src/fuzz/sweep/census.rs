@@ -225,6 +225,7 @@ impl Observer for Requests {
             | Fact::Acknowledge { .. }
             | Fact::Receive { .. }
             | Fact::Confirm { .. }
+            | Fact::Drive { .. }
             | Fact::Commit { .. } => {
                 lock(&self.seen).changed_ns.get_or_insert(event.at_ns);
                 self.stop.fetch_or(self.until == Until::Changed, Ordering::Relaxed);

@@ -108,7 +108,7 @@ impl<'a> Dense<'a> {
         let style = Style::of(self.made, subject);
         let mut plan = self.drawn(system, number, style, workload_seed);
         let members = rng.pick(&quorums).map_or(&[][..], |nodes| nodes);
-        let from_ns = plan.disk.warm_ns + SET_UP_NS;
+        let from_ns = plan.disk.warm_ns + if system.is_harness() { 0 } else { SET_UP_NS };
         let Pace { beat_ns, failover_ns, span_ns } = self.pace(system, style, number, from_ns);
         let (own_per_s, load) = (system.plan.workload.rate_per_s, &mut plan.workload);
         if self.sets_load(system) {
@@ -159,6 +159,7 @@ impl<'a> Dense<'a> {
         };
         let span_ns = match style {
             _ if number == 0 => 4 * beat_ns,
+            _ if system.is_harness() => super::harness::drive_ns(&system.plan),
             _ if is_own => system.at(85).saturating_sub(from_ns).clamp(4 * beat_ns, SPAN.1),
             // These are long, and need their low load.
             Style::Walk | Style::Relay if self.sets_load(system) => walk::STEPS * failover_ns,
@@ -213,6 +214,14 @@ impl<'a> Dense<'a> {
         open.draw(&mut plan, self.stack, &stream, &is_avoided);
         if open.has_load && is_late(sim::boot::SEED) {
             plan.settings.entry(sim::boot::SEED.to_owned()).or_insert((workload_seed >> 32).to_string());
+        }
+        let is_driver = |role: &sim::description::Role| role.ends && !role.is_awaited;
+        if system.description.roles.iter().any(is_driver) && is_late(sim::boot::ENTROPY) {
+            plan.settings.entry(sim::boot::ENTROPY.to_owned()).or_insert((workload_seed >> 32).to_string());
+        }
+        // A harness has made what it needs, and ends its load itself.
+        if system.is_harness() {
+            return plan;
         }
         plan.disk.warm_ns += SET_UP_NS;
         // Its faults decide how long it lasts, unless the scenario has times of its own.

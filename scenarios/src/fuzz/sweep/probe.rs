@@ -24,10 +24,12 @@ pub(super) struct Probe {
 }
 
 impl Probe {
-    /// Makes it for `plan`. `None` if that has no replicas of programs, or time is up.
+    /// Makes it for `plan`. `None` if that has no replicas of programs and is no harness, or if time is up.
     pub(super) fn run(plan: &Plan, counter: &Counter<'_>) -> Result<Option<Self>, ScenarioError> {
-        let groups = sim::description::System::of(plan).groups();
-        if !plan.is_programs() || groups.is_empty() {
+        let description = sim::description::System::of(plan);
+        let (groups, is_harness) =
+            (description.groups(), description.workload.work == sim::description::Work::Harness);
+        if !plan.is_programs() || groups.is_empty() && !is_harness {
             return Ok(None);
         }
         let mut plan = boot::with(plan, counter.stack.as_ref()).unwrap_or_else(|| plan.clone());
@@ -41,7 +43,7 @@ impl Probe {
             Ok(census.map(|census| Self { plan: plan.clone(), tried, census, question }))
         };
         // The scenario's own faults and clients need their time.
-        if plan.boot().is_some() && plan.faults.is_empty() && plan.workload.clients > 0 {
+        if plan.boot().is_some() && plan.faults.is_empty() && plan.workload.clients > 0 && !is_harness {
             let booted =
                 counter.count(&Plan { duration_ns: 1, drain_ns: 0, ..plan.clone() }, Until::Ended)?;
             let short_ns = booted.map(|booted| (booted.ended_ns + LOAD_NS).next_multiple_of(SECOND));

@@ -82,6 +82,10 @@ impl System {
         self.roles.iter().filter(has_copy).map(|other| other.nodes.len()).sum()
     }
 
+    pub(super) fn is_harness(&self) -> bool {
+        self.description.workload.work == description::Work::Harness
+    }
+
     /// All nodes under test.
     pub(super) fn nodes(&self) -> Vec<String> {
         self.roles.iter().flat_map(|role| role.nodes.clone()).collect()

@@ -57,7 +57,8 @@ impl Holding {
     pub(crate) fn record(self) {
         let replica = sim::node::name();
         let compare = |kind, key: String, text| {
-            RECORDED.with_borrow_mut(|all| all.entry((kind, key)).or_default().insert(sim::node::name(), text));
+            RECORDED
+                .with_borrow_mut(|all| all.entry((kind, key)).or_default().insert(sim::node::name(), text));
         };
         match self {
             Self::Set(key, values) => record(Fact::Hold { key, values }),

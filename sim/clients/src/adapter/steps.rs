@@ -69,7 +69,12 @@ impl Step {
 
     pub(super) fn draw(kind: &'static str, rng: &mut Stream) -> Self {
         let key = rng.pick(&keys(kind)).cloned().unwrap_or_default();
-        Self { kind, key, is_read: kind == "append" && rng.below(0..READS_ONE_IN) == 0, held: rng.duration(LOCK_HELD) }
+        Self {
+            kind,
+            key,
+            is_read: kind == "append" && rng.below(0..READS_ONE_IN) == 0,
+            held: rng.duration(LOCK_HELD),
+        }
     }
 
     pub(super) fn writing(self) -> Self {
@@ -89,12 +94,24 @@ impl Step {
             "add" => {
                 let amount = i64::from(id.operation() % 9 + 1);
                 record(Fact::Add { id, key, amount });
-                settle(id, worker.change(json!({"op": "add", "key": self.key, "amount": amount})).await.map(|()| true))
+                settle(
+                    id,
+                    worker
+                        .change(json!({"op": "add", "key": self.key, "amount": amount}))
+                        .await
+                        .map(|()| true),
+                )
             }
             "insert" => {
                 // It replaces no value, so all must stay.
                 record(Fact::Write { id, key, value: value::digest(&text, bytes), over: Vec::new() });
-                settle(id, worker.change(json!({"op": "insert", "key": self.key, "value": text})).await.map(|()| true))
+                settle(
+                    id,
+                    worker
+                        .change(json!({"op": "insert", "key": self.key, "value": text}))
+                        .await
+                        .map(|()| true),
+                )
             }
             "append" if self.is_read => {
                 let entries = entries(&worker.list("read", &key).await?, bytes);

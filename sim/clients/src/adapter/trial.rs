@@ -30,7 +30,10 @@ fn scripts() -> Vec<(&'static str, Vec<Row>)> {
     };
     let add = |amount: i64| (json!({"op": "add", "key": "d", "amount": amount}), None);
     let lock = |owner: &str, is_taken: bool| {
-        (json!({"op": "lock", "key": "g", "owner": owner, "ms": LOCK_LASTS.as_secs() * 1000}), Some(json!(is_taken)))
+        (
+            json!({"op": "lock", "key": "g", "owner": owner, "ms": LOCK_LASTS.as_secs() * 1000}),
+            Some(json!(is_taken)),
+        )
     };
     let unlock = |owner: &str| (json!({"op": "unlock", "key": "g", "owner": owner}), None);
     let delete = (json!({"op": "delete", "key": "c"}), None);
@@ -43,17 +46,36 @@ fn scripts() -> Vec<(&'static str, Vec<Row>)> {
         read("get", "b", json!("two")),
     ];
     let lists = |op, read_op, key, all| {
-        vec![write(op, key, "two"), write(op, key, "one"), read(read_op, read_op, json!([])), read(read_op, key, all)]
+        vec![
+            write(op, key, "two"),
+            write(op, key, "one"),
+            read(read_op, read_op, json!([])),
+            read(read_op, key, all),
+        ]
     };
     vec![
-        ("put", vec![write("put", "a", "one"), write("put", "a", "two"), read("get", "get", Value::Null), read("get", "a", json!("two"))]),
+        (
+            "put",
+            vec![
+                write("put", "a", "one"),
+                write("put", "a", "two"),
+                read("get", "get", Value::Null),
+                read("get", "a", json!("two")),
+            ],
+        ),
         ("cas", swaps),
         ("delete", vec![write("put", "c", "one"), delete, read("get", "c", Value::Null)]),
         ("add", vec![add(2), add(3), read("count", "count", json!(0)), read("count", "d", json!(5))]),
         ("insert", lists("insert", "members", "e", json!(["one", "two"]))),
         ("append", lists("append", "read", "f", json!(["two", "one"]))),
-        ("lock", vec![lock("one", true), lock("two", false), unlock("one"), lock("two", true), unlock("two")]),
-        ("transact", vec![(json!({"op": "transact"}), Some(json!(["append 1 7", "read 1 [7]", "read 2 []"])))]),
+        (
+            "lock",
+            vec![lock("one", true), lock("two", false), unlock("one"), lock("two", true), unlock("two")],
+        ),
+        (
+            "transact",
+            vec![(json!({"op": "transact"}), Some(json!(["append 1 7", "read 1 [7]", "read 2 []"])))],
+        ),
         ("leads", vec![(json!({"op": "leads"}), None)]),
     ]
 }
@@ -76,7 +98,10 @@ pub(crate) async fn run(settings: &Settings) {
 }
 
 /// Repeats `attempt` until it succeeds, or until `end`.
-async fn until<T, F: Future<Output = Result<T, String>>>(end: Instant, attempt: impl Fn() -> F) -> Result<T, String> {
+async fn until<T, F: Future<Output = Result<T, String>>>(
+    end: Instant,
+    attempt: impl Fn() -> F,
+) -> Result<T, String> {
     loop {
         match attempt().await {
             Err(_) if Instant::now() < end && !is_broken() => sleep(PAUSE).await,
@@ -92,7 +117,9 @@ async fn worker(settings: &Settings, endpoint: &Endpoint) -> Result<Worker, Stri
 async fn in_time<T>(request: &str, answer: impl Future<Output = Result<T, Trouble>>) -> Result<T, String> {
     match timeout(ANSWER, answer).await {
         Ok(answer) => answer.map_err(|trouble| format!("`{request}` fails: {}", trouble.why())),
-        Err(_) => Err(format!("`{request}` gets no answer: end each with a line break, and flush the output")),
+        Err(_) => {
+            Err(format!("`{request}` gets no answer: end each with a line break, and flush the output"))
+        }
     }
 }
 
@@ -123,7 +150,10 @@ async fn follow(settings: &Settings, rows: &[Row], end: Instant) -> Result<(), S
         compare(row, &result(worker, &row.0).await?)?;
     }
     drop((first, second));
-    let Some(last) = rows.last().filter(|(request, found)| found.is_some() && request["key"].is_string()) else { return Ok(()) };
+    let Some(last) = rows.last().filter(|(request, found)| found.is_some() && request["key"].is_string())
+    else {
+        return Ok(());
+    };
     for replica in &settings.replicas {
         let mut request = last.0.clone();
         request["local"] = json!(true);
@@ -131,7 +161,11 @@ async fn follow(settings: &Settings, rows: &[Row], end: Instant) -> Result<(), S
             let mut worker = worker(settings, replica).await?;
             let found = result(&mut worker, &request).await;
             // A follower may refuse to be read.
-            if found.is_err() && replica != endpoint && worker.has_refused() { Ok(()) } else { compare(last, &found?) }
+            if found.is_err() && replica != endpoint && worker.has_refused() {
+                Ok(())
+            } else {
+                compare(last, &found?)
+            }
         };
         let shown = until(Instant::now() + LAG, shown).await;
         shown.map_err(|why| format!("after writes to {}, on {}: {why}", endpoint.node, replica.node))?;
@@ -158,7 +192,8 @@ async fn result(worker: &mut Worker, request: &Value) -> Result<Value, String> {
             "cas" | "lock" | "leads" => json!(worker.flag(request.clone()).await?),
             "transact" => {
                 let read = |key| ListStep::Read { key, found: None };
-                let steps = worker.transact(&[ListStep::Append { key: 1, element: 7 }, read(1), read(2)]).await?;
+                let steps =
+                    worker.transact(&[ListStep::Append { key: 1, element: 7 }, read(1), read(2)]).await?;
                 json!(steps.map(|steps| Vec::from_iter(steps.iter().map(ToString::to_string))))
             }
             _ => worker.change(request.clone()).await.map(|()| Value::Null)?,

@@ -113,8 +113,10 @@ impl Process {
     /// It has ended by itself, `how` being such as `exit code 1`.
     pub fn end(&self, how: &str) {
         let state = self.state();
-        let request = state.asked.as_ref().map(|(request, _)| format!(" at {}", quoted(&request.to_string())));
-        let complaint = (!state.complaint.is_empty()).then(|| format!("; its last error was {}", quoted(&state.complaint)));
+        let request =
+            state.asked.as_ref().map(|(request, _)| format!(" at {}", quoted(&request.to_string())));
+        let complaint = (!state.complaint.is_empty())
+            .then(|| format!("; its last error was {}", quoted(&state.complaint)));
         drop(state);
         fail(&format!("ends{} with {how}{}", request.unwrap_or_default(), complaint.unwrap_or_default()));
     }
@@ -128,7 +130,10 @@ impl Process {
 
     fn open(&self, offered: &Value) -> Result<(), Trouble> {
         let mut offers: Vec<String> = serde_json::from_value(offered.clone()).map_err(|_| {
-            broken(&format!("answers {} to `open`, where the list of its operations is due", quoted(&offered.to_string())))
+            broken(&format!(
+                "answers {} to `open`, where the list of its operations is due",
+                quoted(&offered.to_string())
+            ))
         })?;
         offers.retain(|word| word != "open");
         super::check_offers(&offers).map_err(|why| broken(&format!("offers {why}")))?;

@@ -16,7 +16,11 @@ pub const SETTINGS: &[Setting] = &[
         "the protocol in which clients read and write keys, or send messages to a broker; `web` writes as `http-create` or the service's OpenAPI description says, and otherwise visits pages; `app` uses all its operations, and judges their effects; `adapter` asks your own program; `harness` runs an Antithesis harness",
         Protocol::WORDS,
     ),
-    text(Workload::ADAPTER_KEY, "", "with `adapter`: the role whose command is the adapter; empty: `adapter`"),
+    text(
+        Workload::ADAPTER_KEY,
+        "",
+        "with `adapter`: the role whose command is the adapter; empty: `adapter`",
+    ),
     Setting {
         name: crate::adapter::TRIAL,
         why: "set by `hogwash check --adapter`: the adapter gets requests whose answers are known, in place of the workload",

@@ -161,7 +161,10 @@ impl Host {
         host.shared.with(|page| host.disk.lower.describe(&mut page.lower));
         super::conversation::apply_seed(&host);
         ANSWERED.into_iter().for_each(|name| host.answer_for(name));
-        host.sdk_files.iter().filter_map(|path| path.split('/').nth(1)).for_each(|name| host.answer_for(name));
+        host.sdk_files
+            .iter()
+            .filter_map(|path| path.split('/').nth(1))
+            .for_each(|name| host.answer_for(name));
         host.disk.roots().iter().for_each(|name| host.answer_for(name));
         host.disk.lower.checkouts.names().for_each(|name| host.answer_for(&name));
         let top = host.disk.lower.checkouts.own().and_then(|own| own.iter().nth(1)?.to_str());

@@ -57,7 +57,8 @@ pub(super) fn is_library(real: &Path) -> bool {
 
 /// The files whose lines are messages of an SDK.
 pub(super) fn files(program: &Program) -> Vec<String> {
-    let variable = |(name, _): (&str, &str)| program.environment.get(name).filter(|path| path.starts_with('/'));
+    let variable =
+        |(name, _): (&str, &str)| program.environment.get(name).filter(|path| path.starts_with('/'));
     let own = variable(OUTPUT_DIR).map(|folder| join(folder, "sdk.jsonl"));
     [OUTPUT.to_owned()].into_iter().chain(own).chain(variable(LOCAL_OUTPUT).cloned()).collect()
 }
@@ -87,11 +88,20 @@ fn has_names(program: &Program, disk: &Disk) -> bool {
         true => vec![join(here, word)],
         false => path.split(':').chain([here]).map(|folder| join(folder, word)).collect(),
     };
-    let named = words.flat_map(|word| word.split_whitespace()).filter(|word| !word.starts_with('-')).filter_map(|word| {
-        let in_checkout = program.checkout.as_ref().map(|_| PathBuf::from(word));
-        places(word).into_iter().map(|path| disk.lower.followed(&path)).chain(in_checkout).find(|real| real.is_file())
-    });
-    let mut files = Vec::from_iter(named.filter(|real| !["/dev", "/proc", "/sys"].iter().any(|top| real.starts_with(top))));
+    let named = words
+        .flat_map(|word| word.split_whitespace())
+        .filter(|word| !word.starts_with('-'))
+        .filter_map(|word| {
+            let in_checkout = program.checkout.as_ref().map(|_| PathBuf::from(word));
+            places(word)
+                .into_iter()
+                .map(|path| disk.lower.followed(&path))
+                .chain(in_checkout)
+                .find(|real| real.is_file())
+        });
+    let mut files = Vec::from_iter(
+        named.filter(|real| !["/dev", "/proc", "/sys"].iter().any(|top| real.starts_with(top))),
+    );
     for source in program.files.iter().chain(program.volumes.iter().map(|(source, _)| source)) {
         let mut own = Vec::new();
         list(source, DEPTH_MOST, &mut own);
@@ -112,7 +122,9 @@ fn list(path: &Path, depth: usize, files: &mut Vec<PathBuf>) {
     let mut entries = Vec::from_iter(entries.map(|entry| (entry.path().is_dir(), entry.path())));
     entries.sort();
     let is_copied = |path: &Path| {
-        !sim::host::is_own_folder(path) && !path.ends_with("__pycache__") && !disk::is_mounted(&path.to_string_lossy())
+        !sim::host::is_own_folder(path)
+            && !path.ends_with("__pycache__")
+            && !disk::is_mounted(&path.to_string_lossy())
     };
     entries.iter().filter(|(_, path)| is_copied(path)).for_each(|(_, path)| list(path, depth - 1, files));
 }
@@ -121,14 +133,16 @@ fn has_prefix(real: &Path) -> bool {
     /// By a file's identity, length and time of change.
     static KNOWN: Mutex<BTreeMap<[u64; 5], bool>> = Mutex::new(BTreeMap::new());
     let Ok(file) = real.metadata() else { return false };
-    let key = [file.dev(), file.ino(), file.len(), file.ctime().cast_unsigned(), file.ctime_nsec().cast_unsigned()];
+    let key =
+        [file.dev(), file.ino(), file.len(), file.ctime().cast_unsigned(), file.ctime_nsec().cast_unsigned()];
     // A branch may have been forked while another thread had the lock.
     if let Some(known) = KNOWN.try_lock().ok().and_then(|known| known.get(&key).copied()) {
         return known;
     }
     let bytes = disk::read(real).unwrap_or_default();
     // SAFETY: both texts live through the call, which only reads them.
-    let found = unsafe { libc::memmem(bytes.as_ptr().cast(), bytes.len(), PREFIX.as_ptr().cast(), PREFIX.len()) };
+    let found =
+        unsafe { libc::memmem(bytes.as_ptr().cast(), bytes.len(), PREFIX.as_ptr().cast(), PREFIX.len()) };
     let _ = KNOWN.try_lock().map(|mut known| known.insert(key, !found.is_null()));
     !found.is_null()
 }

@@ -36,7 +36,14 @@ pub(super) const SETTINGS: &[Setting] = &[
 pub(super) async fn finish(deployment: Arc<Deployment>) {
     let limit = deployment.duration(boot::BOOT);
     // It goes on after the limit, since only the first who waits for a program records that this is ready.
-    let _ = time::timeout(limit, spawn(async move { life::all_ready(&deployment).await })).await;
+    let ready = async move {
+        if crate::harness::is_used(&deployment) {
+            crate::harness::await_setup().await;
+        } else {
+            life::all_ready(&deployment).await;
+        }
+    };
+    let _ = time::timeout(limit, spawn(ready)).await;
     linux::branch::point().await;
 }
 

@@ -20,7 +20,8 @@ thread_local! {
 }
 
 /// Runs a node's program once, after the programs that it waits for.
-pub(super) async fn run(program: Program, process: Process) {
+pub(super) async fn run(mut program: Program, process: Process) {
+    crate::harness::prepare(&mut program, &process);
     let (deployment, role) = (&process.deployment, &process.node.role);
     let option = |key| deployment.program(role, key).unwrap_or_default();
     let (start, runs_once) = (Start::of(&process), deployment.runs_once(role));
@@ -39,7 +40,7 @@ pub(super) async fn run(program: Program, process: Process) {
         FINISHED.with_borrow_mut(|finished| finished.remove(&process.node.name));
         await_others(deployment, role).await;
     }
-    let program = crate::rotation::follow(program, &process);
+    let mut program = crate::rotation::follow(program, &process);
     linux::aliases::publish(deployment);
     let probe = Probe::of(deployment, role, LIVENESS).ok().flatten().filter(|_| !runs_once);
     let _probing = probe.map(|probe| sim::task::spawn(probe.watch()));
@@ -48,6 +49,7 @@ pub(super) async fn run(program: Program, process: Process) {
         time::sleep(Duration::from_nanos(nanoseconds)).await;
     }
     let _attending = sim::task::spawn(boot::attend(process.clone()));
+    let _adapting = crate::adapter::attend(&mut program, &process);
     let names: Vec<String> = deployment.nodes.iter().map(|node| node.name.clone()).collect();
     let me = names
         .iter()
@@ -65,6 +67,7 @@ pub(super) async fn run(program: Program, process: Process) {
     let end = if start.is_some_and(|start| start.is_finished) { Ok(End::Exited(0)) } else { end.await };
     drop((running, commands));
     crate::judging::end(Some(&end));
+    crate::harness::note_end(deployment, role, &end);
     if end == Ok(End::Exited(0)) && option(RESTART) == container::ON_FAILURE {
         node::set_restart(node::Restart::NEVER);
     }

@@ -45,7 +45,8 @@ pub fn pause(length: Duration) {
         let (now_ns, pause) = (kernel.event_queue.now_ns(), &mut kernel.armed.waits.pause);
         let early = pause.endings.iter().filter(|(_, (_, end_ns))| end_ns.is_none());
         let early = Vec::from_iter(early.map(|(index, _)| *index));
-        pause.quiet_ns = pause.endings.values().map(|(_, end_ns)| end_ns.unwrap_or(now_ns) + 1).max().unwrap_or(0);
+        pause.quiet_ns =
+            pause.endings.values().map(|(_, end_ns)| end_ns.unwrap_or(now_ns) + 1).max().unwrap_or(0);
         let length_ns = u64::try_from(length.as_nanos()).unwrap_or(u64::MAX);
         pause.until_ns = pause.until_ns.max(pause.quiet_ns.max(now_ns).saturating_add(length_ns));
         early.into_iter().for_each(|index| kernel.control(move || end(index)));
@@ -69,7 +70,11 @@ pub fn exempt(kind: &'static str) {
 }
 
 /// Whether one of the nodes that `fault` aims at is exempt from it.
-pub(super) fn is_exempt(kernel: &Kernel, fault: &dyn Injectable, aim: impl FnOnce() -> Vec<NodeIndex>) -> bool {
+pub(super) fn is_exempt(
+    kernel: &Kernel,
+    fault: &dyn Injectable,
+    aim: impl FnOnce() -> Vec<NodeIndex>,
+) -> bool {
     let exempt = &kernel.armed.waits.pause.exempt;
     let kind = match fault.word() {
         _ if exempt.is_empty() => return false,

@@ -31,7 +31,7 @@ const AT_OPERATIONS: usize = 6;
 
 impl Faults<'_> {
     /// From a quarter of a millisecond to `most_ms`, with each order of magnitude as likely as the next.
-    fn soon_ns(&mut self, most_ms: u64) -> u64 {
+    pub(super) fn soon_ns(&mut self, most_ms: u64) -> u64 {
         let least = 1 << self.rng.below(0..u64::from((4 * most_ms).ilog2()));
         self.rng.below(250 * least..500 * least) * 1_000
     }

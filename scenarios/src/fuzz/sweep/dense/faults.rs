@@ -9,6 +9,7 @@ use crate::fuzz::sweep::mixes::draw;
 use crate::fuzz::sweep::strike::{DOWN_NS, MILLISECOND, SECOND, Strike};
 use crate::fuzz::sweep::system::{System, on, without};
 use crate::fuzz::sweep::timed::stop;
+use sim::description::Workload;
 use sim::fault::{After, Cause, Cut, Delay, Inject, Links, SlowDisk};
 use sim::rng::Stream;
 
@@ -253,6 +254,14 @@ impl Faults<'_> {
     pub(super) fn add(&mut self, at_ns: u64, delay_ns: u64, length_ns: u64, inject: Inject) {
         let length_ns = length_ns.min((self.span_ns[1] + self.beat_ns).saturating_sub(at_ns).max(DOWN_NS));
         self.strike = match self.answers {
+            // Most commands are over within milliseconds.
+            _ if self.system.is_harness() => {
+                let delay_ns = delay_ns - MILLISECOND.min(delay_ns) + self.soon_ns(64);
+                let after =
+                    After { event: Cause::Mark(Workload::DRIVER_RUNS.to_owned()), delay_ns, length_ns };
+                let end_ns = (at_ns + self.beat_ns + delay_ns + length_ns).next_multiple_of(MILLISECOND);
+                self.strike.clone().within([at_ns, end_ns], after, inject)
+            }
             Some((word, gap_ns)) => {
                 let after = After { event: Cause::Fact(word.to_owned()), delay_ns, length_ns };
                 let wait_ns = (self.beat_ns / 2).max(6 * gap_ns).next_multiple_of(MILLISECOND);

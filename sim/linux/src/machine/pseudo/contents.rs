@@ -131,7 +131,9 @@ impl Thread {
         if let Some(answer) = self.descriptor_in(path).and_then(|number| self.open_again(number, flags)) {
             return Some(answer);
         }
-        if flags & libc::O_ACCMODE != libc::O_RDONLY && self.process.host.sdk_files.iter().any(|file| file == path) {
+        if flags & libc::O_ACCMODE != libc::O_RDONLY
+            && self.process.host.sdk_files.iter().any(|file| file == path)
+        {
             return open(FileKind::Lines(Lines::for_messages(&self.process.host)));
         }
         // Scripts of images write there to reach the container's log.

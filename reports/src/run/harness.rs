@@ -1,0 +1,47 @@
+//! What a harness has run, and what hogwash did to keep that cheap.
+
+use super::analysis::{Analysis, Subject, Topic};
+use sim::description::Workload;
+use sim::duration_text::readable;
+use sim::history::Fact;
+use sim::text::counted;
+use std::collections::BTreeMap;
+
+pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
+    let mut found = Analysis::new("harness", Topic::Setup, "What the harness ran");
+    if *Workload::of(&run.plan.settings) != Workload::HARNESS {
+        return found;
+    }
+    let (mut commands, mut latency) = (BTreeMap::<String, u64>::new(), None);
+    for event in run.events() {
+        match event.fact {
+            Fact::Command { name, .. } => *commands.entry(name).or_default() += 1,
+            Fact::Throttle { by_ns } => {
+                latency = Some((latency.map_or(event.at_ns, |(from_ns, _)| from_ns), by_ns))
+            }
+            _ => {}
+        }
+    }
+    if let Some((template, _)) = commands.keys().find_map(|name| name.split_once('/')) {
+        let each = |(name, times): (&String, &u64)| {
+            let file = name.split_once('/').map_or(name.as_str(), |(_, file)| file);
+            if *times == 1 { file.to_owned() } else { format!("{file} {}", counted(*times, "time")) }
+        };
+        found.short_line(
+            "template",
+            format!("{template}: {}", Vec::from_iter(commands.iter().map(each)).join(", ")),
+            3,
+        );
+    }
+    if let Some((from_ns, by_ns)) = latency {
+        let (from, by) = (readable(from_ns), readable(by_ns));
+        found.line(
+            "latency",
+            format!(
+                "from {from} on, hogwash added up to {by} to each message, since the drivers sent so much"
+            ),
+        );
+    }
+    found.field("commands", commands);
+    found
+}

@@ -1,0 +1,250 @@
+//! Systems that the team's own program drives: through an adapter, or as an Antithesis harness.
+
+use crate::dockerfile::steps::Step;
+use crate::model::{Condition, Keys};
+use crate::service::Service;
+use crate::write::quoted;
+use crate::{Project, Selection, select, workload};
+use anyhow::{Result, bail};
+use sim::description::{KIND, Workload};
+use sim::fault::EXEMPTIONS;
+use sim::stack::{CLUSTER, listed_roles};
+use std::fmt::Write;
+use std::path::{Path, PathBuf};
+
+const TEMPLATES: &str = "/opt/antithesis/test/v1";
+/// The key of a role for the faults that spare it, and the labels that say the same.
+pub(super) const EXEMPT: &str = "exempt";
+pub(super) const LABELS: [&str; 2] = ["com.antithesis.exclude_from_faults", "com.antithesis.exclude.faults"];
+/// A program that can report `setup_complete` has its message, or else calls an SDK for that.
+const SETUP_SIGNS: [&[&str]; 2] = [&["antithesis_setup"], &["antithesis", "setup_complete"]];
+/// Two servers may be a primary and a replica that never takes over.
+const CLUSTER_LEAST: u64 = 3;
+
+/// Such a system. Its list has the roles that faults hit.
+pub(super) struct Driven {
+    is_harness: bool,
+    servers: Vec<String>,
+    /// The number of their nodes.
+    nodes: u64,
+}
+
+/// The value of [`EXEMPT`] for that of one of the [`LABELS`].
+pub(super) fn exemptions(label: &str) -> String {
+    let words = Vec::from_iter(label.split([',', ' ']).filter(|word| !matches!(*word, "" | "false")));
+    if words.iter().any(|word| matches!(*word, "all" | "true")) {
+        EXEMPTIONS.join(" ")
+    } else {
+        words.join(" ")
+    }
+}
+
+fn given<'a>(keys: &'a Keys, key: &str) -> Option<&'a str> {
+    keys.iter().find(|(name, _)| name == key).map(|(_, value)| value.trim_matches('"'))
+}
+
+/// Gives `keys` this one, unless the team has.
+fn imply(keys: &mut Keys, key: &str, value: String) {
+    if given(keys, key).is_none() {
+        keys.push((key.to_owned(), value));
+    }
+}
+
+/// Finds out whether `project` is such a system, and completes its keys.
+pub(super) fn arrange(project: &mut Project, arguments: &Selection) -> Result<()> {
+    let is_open = arguments.tests_cluster && given(&project.workload, "target").is_none();
+    let client = match given(&project.workload, "client") {
+        _ if project.cluster.is_some() => return Ok(()),
+        Some(client) => Workload::named(client),
+        None if given(&project.workload, "adapter").is_some() => Some(&Workload::ADAPTER),
+        None => (is_open && project.services.iter().any(shows_harness)).then_some(&Workload::HARNESS),
+    };
+    match client {
+        Some(client) if *client == Workload::ADAPTER => arrange_adapter(project)?,
+        Some(client) if *client == Workload::HARNESS => arrange_harness(project)?,
+        _ => return Ok(()),
+    }
+    let is_server = |service: &&Service| {
+        !is_job(service, &project.services)
+            && matches!(given(&service.deployment.own, KIND), None | Some("server" | "auto"))
+    };
+    let servers = Vec::from_iter(project.services.iter().filter(is_server));
+    project.driven = Some(Driven {
+        is_harness: client == Some(&Workload::HARNESS),
+        nodes: servers.iter().map(|service| service.deployment.replicas).sum(),
+        servers: servers.into_iter().map(Service::role).collect(),
+    });
+    project.notes.retain(|note| note != select::ONLY_STORES);
+    Ok(())
+}
+
+fn is_job(service: &Service, all: &[Service]) -> bool {
+    let mut awaited = all.iter().flat_map(|other| &other.deployment.after);
+    awaited.any(|(name, how)| *how == Condition::Completed && *name == service.name)
+}
+
+fn arrange_adapter(Project { services, workload, absent, .. }: &mut Project) -> Result<()> {
+    let name = given(workload, "adapter").unwrap_or(Workload::ADAPTER.name).to_owned();
+    let role = crate::service::role(&name);
+    let Some(adapter) = services.iter_mut().find(|service| service.role() == role) else {
+        match absent.iter().find(|(names, _)| names.contains(&name)) {
+            Some((_, why)) => bail!("the adapter can't run, since {why}"),
+            None => bail!("there is no service `{name}`: name the adapter's in `adapter` of `x-hogwash`"),
+        }
+    };
+    imply(&mut adapter.deployment.own, KIND, quoted("client"));
+    workload.retain(|(key, _)| key != "adapter");
+    imply(workload, "client", quoted(Workload::ADAPTER.name));
+    imply(workload, "adapter", quoted(&role));
+    let awaited = Vec::from_iter(adapter.deployment.after.iter().map(|(name, _)| name.clone()));
+    let others = Vec::from_iter(services.iter().filter(|one| one.role() != role && !is_job(one, services)));
+    let is_target = |one: &&&Service| {
+        awaited.contains(&one.name) || !others.iter().any(|other| awaited.contains(&other.name))
+    };
+    imply(
+        workload,
+        "target",
+        quoted(&Vec::from_iter(others.iter().filter(is_target).map(|one| one.role())).join(", ")),
+    );
+    let target = given(workload, "target").unwrap_or_default();
+    let targets = Vec::from_iter(listed_roles(target).map(workload::role_and_port));
+    let port_of =
+        |service: &Service| targets.iter().find(|(role, _)| *role == service.role()).map(|(_, port)| *port);
+    let nodes: u64 =
+        services.iter().filter(|one| port_of(one).is_some()).map(|one| one.deployment.replicas).sum();
+    for service in services.iter_mut() {
+        let Some(port) = port_of(service) else { continue };
+        let port = port.or_else(|| given(workload, "port")?.parse().ok());
+        let port = port.or_else(|| workload::port(service)).or(service.ports.first().copied());
+        let is_unknown = service.known().is_none();
+        let own = &mut service.deployment.own;
+        port.into_iter().for_each(|port| imply(own, "ready", port.to_string()));
+        if nodes >= CLUSTER_LEAST && is_unknown && given(own, sim::description::FAILOVER).is_none() {
+            imply(own, CLUSTER, quoted("targets"));
+        }
+    }
+    Ok(())
+}
+
+fn arrange_harness(Project { services, workload, absent, left_out, .. }: &mut Project) -> Result<()> {
+    // Without one of its services, a harness would only wait for its setup.
+    let mut missing =
+        absent.iter().filter(|(names, _)| left_out.iter().any(|service| names.contains(&service.name)));
+    if let Some((_, why)) = missing.find(|(_, why)| !why.contains("`--without`")) {
+        bail!("the harness can't run, since {why}");
+    }
+    imply(workload, "client", quoted(Workload::HARNESS.name));
+    imply(workload, "clients", "1".to_owned());
+    imply(workload, "rate", quoted("2/s"));
+    imply(workload, "timer-slack", quoted("1ms"));
+    let is_plain_server = |service: &Service| !has_templates(service) && !is_job(service, services);
+    let is_driver = |service: &Service| {
+        let is_awaited =
+            services.iter().flat_map(|other| &other.deployment.after).any(|(name, _)| *name == service.name);
+        let exempt = given(&service.deployment.own, EXEMPT).unwrap_or_default();
+        let only_drives = has_templates(service)
+            && service.ports.is_empty()
+            && !is_awaited
+            && services.iter().any(is_plain_server);
+        (only_drives || EXEMPTIONS.iter().all(|word| exempt.contains(word))) && !is_job(service, services)
+    };
+    let are_drivers = Vec::from_iter(services.iter().map(is_driver));
+    for (service, _) in services.iter_mut().zip(are_drivers).filter(|(_, is_driver)| *is_driver) {
+        imply(&mut service.deployment.own, KIND, quoted("client"));
+    }
+    Ok(())
+}
+
+/// Whether `service` has test templates, or will have once it is built.
+fn has_templates(service: &Service) -> bool {
+    let is_within = |target: &str| Path::new(target).starts_with(TEMPLATES);
+    let steps = service.recipe.iter().flat_map(|recipe| &recipe.stages).flat_map(|stage| &stage.steps);
+    let is_built = steps.into_iter().any(|step| match step {
+        Step::Copy { target, .. } | Step::Folder(target) => is_within(target),
+        Step::Skipped(line) => line.contains(TEMPLATES),
+        Step::Script(_) => false,
+    });
+    let is_in_archive = || service.archive.iter().any(|image| programs::images::has_file(image, TEMPLATES));
+    let mut targets =
+        service.mounts.iter().map(|(_, target)| target).chain(service.texts.iter().map(|(path, _)| path));
+    is_built
+        || service.find(TEMPLATES).is_some()
+        || targets.any(|target| is_within(target))
+        || is_in_archive()
+}
+
+fn shows_harness(service: &Service) -> bool {
+    let has_signs = |bytes: &[u8]| {
+        let text = String::from_utf8_lossy(bytes);
+        SETUP_SIGNS.iter().any(|signs| signs.iter().all(|sign| text.contains(sign)))
+    };
+    let words = service.whole_command();
+    let in_path = |word: &str| service.pin.as_ref().and_then(|pin| pin.image.program(word));
+    let file = |word: &str| -> Option<PathBuf> { service.find(word).or_else(|| in_path(word)) };
+    let mut files = words.iter().flat_map(|word| select::words(word)).filter_map(file);
+    has_templates(service)
+        || given(&service.deployment.own, EXEMPT).is_some()
+        || has_signs(words.join(" ").as_bytes())
+        || service.known().is_none()
+            && files.any(|file| file.is_file() && std::fs::read(file).is_ok_and(|bytes| has_signs(&bytes)))
+}
+
+impl Driven {
+    /// The scenario's keys for its length, if it is a harness.
+    pub(super) fn timing(&self) -> Option<String> {
+        let text =
+            "# The setup may take this long. A run ends earlier, after `drive-for`.\nduration = \"10min\"\n";
+        self.is_harness.then(|| text.to_owned())
+    }
+
+    /// Its faults. They begin when the system works, and those of a harness wait for its commands.
+    pub(super) fn faults(&self) -> String {
+        let roles = self.servers.join(", ");
+        let (one, all) =
+            (format!("{{ role = \"{roles}\", count = 1 }}"), format!("{{ role = \"{roles}\" }}"));
+        let after = |nth: u32| match self.is_harness {
+            true if nth > 1 => format!("{{ fact = \"command\", nth = {nth}, delay = \"1ms..30ms\" }}"),
+            true => "{ fact = \"drive\", delay = \"100ms..6s\" }".to_owned(),
+            false => "{ fact = \"receive\", delay = \"2s..14s\" }".to_owned(),
+        };
+        let mut faults = vec![
+            ("crash", "times = \"1..2\"", 1, "100ms..5s", format!("crash = {one}")),
+            ("pause", "chance = 0.3", 1, "1s..8s", format!("pause = {one}")),
+            ("power-loss", "chance = 0.3", 1, "1s..5s", format!("power-loss = {one}")),
+            ("shared-power-loss", "chance = 0.3", 1, "1s..3s", format!("power-loss = {all}")),
+        ];
+        if self.nodes > 1 {
+            faults.push((
+                "cut",
+                "chance = 0.7",
+                1,
+                "2s..10s",
+                format!("cut = {{ from = {one}, to = {all}, both-ways = true }}"),
+            ));
+        }
+        if self.is_harness {
+            faults.push(("crash-in-a-command", "chance = 0.5", 8, "100ms..2s", format!("crash = {one}")));
+            faults.push(("pause-in-a-command", "chance = 0.5", 16, "1s..3s", format!("pause = {one}")));
+        }
+        let mut text = String::new();
+        for (name, how_often, nth, length, inject) in faults.into_iter().filter(|_| self.nodes > 0) {
+            let after = after(nth);
+            let _ = write!(
+                text,
+                "\n[[fault]]\nname = \"{name}\"\n{how_often}\nafter = {after}\nfor = \"{length}\"\ninject.{inject}\n"
+            );
+        }
+        text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn both_forms_of_a_label_name_the_same_faults() {
+        assert_eq!(exemptions("network,kill,pause,stop"), exemptions("all"));
+        assert_eq!(["kill, stop", ""].map(exemptions), ["kill stop", ""]);
+    }
+}

@@ -1,0 +1,311 @@
+//! Runs the commands of one test template, each in its own container.
+//!
+//! The workload's seed draws the template, and its first, singleton and last command. Each of the plan's requests is the start of
+//! another command, so shrinking removes commands as it does requests.
+
+use super::templates::{self, Command, Kind};
+use super::{FINISH_WITHIN, TEMPLATE, await_setup, throttle};
+use crate::{End, Line, facts};
+use sim::control::{self, AbortHandle};
+use sim::description::Workload;
+use sim::history::{Fact, NodeIndex};
+use sim::rng::Stream;
+use sim::stack::{Client, Deployment, Operation};
+use sim::task::spawn;
+use sim::time::{Instant, sleep, sleep_until, timeout};
+use sim::{coverage, fault, node};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::Poll;
+use std::time::Duration;
+
+const TICK: Duration = Duration::from_millis(50);
+/// The most parallel drivers of a run, and the most `anytime_` commands beside them.
+const WIDTHS: [usize; 4] = [1, 2, 4, 8];
+const ANYTIME_MOST: usize = 2;
+/// How long a harness without templates goes on after the faults.
+const CALM: Duration = Duration::from_secs(10);
+/// The number of a failed command's last lines that explain it.
+const LINES_MOST: usize = 8;
+
+#[derive(Default)]
+struct Run {
+    /// Those of its template that the plan's requests may start, and the most parallel drivers.
+    repeated: Vec<Command>,
+    width: usize,
+    /// The command that checks in the end, and the one in its place if another was killed.
+    last: [Option<Command>; 2],
+    has_template: bool,
+    is_driving: bool,
+    is_serial_waiting: bool,
+    started: u32,
+    running: BTreeMap<u32, (Kind, AbortHandle)>,
+    /// A command that hasn't ended by itself.
+    killed: Option<String>,
+}
+
+thread_local! {
+    /// Each world has its own thread.
+    static RUN: RefCell<Option<Run>> = const { RefCell::new(None) };
+}
+
+fn with<T>(work: impl FnOnce(&mut Run) -> T) -> Option<T> {
+    RUN.with_borrow_mut(|run| run.as_mut().map(work))
+}
+
+/// The number of running commands of these `kinds`.
+fn running(kinds: &[Kind]) -> usize {
+    with(|run| run.running.values().filter(|(kind, _)| kinds.contains(kind)).count()).unwrap_or(0)
+}
+
+const DRIVERS: [Kind; 3] = [Kind::Parallel, Kind::Serial, Kind::Singleton];
+const WITH_FAULTS: [Kind; 4] = [Kind::Parallel, Kind::Serial, Kind::Singleton, Kind::Anytime];
+
+/// Starts a command at each of the client's requests. The first client also leads the run, and gets all `commands`.
+pub(crate) async fn client(client: Client, commands: Vec<Command>) {
+    let leading = (client.index == 0 && with(|_| ()).is_none())
+        .then(|| spawn(lead(client.deployment.clone(), commands)));
+    for operation in client.operations {
+        let at = Instant::from_nanos(operation.at_ns);
+        while Instant::now() < at && !fault::are_over() {
+            sleep_until(at.min(Instant::now() + 10 * TICK)).await;
+        }
+        if fault::are_over() {
+            break;
+        }
+        spawn(request(operation));
+    }
+    if let Some(leading) = leading {
+        let _ = leading.await;
+    }
+}
+
+/// Runs the command that `operation` draws, if the others allow that.
+async fn request(operation: Operation) {
+    let drawn = with(|run| {
+        let command = operation.chance().pick(&run.repeated).filter(|_| run.is_driving)?.clone();
+        Some((command, run.width, run.is_serial_waiting))
+    });
+    let Some((command, width, is_serial_waiting)) = drawn.flatten() else { return };
+    match command.kind {
+        Kind::Anytime if running(&[Kind::Anytime]) < ANYTIME_MOST => {}
+        Kind::Parallel
+            if !is_serial_waiting && running(&[Kind::Serial]) == 0 && running(&DRIVERS) < width => {}
+        Kind::Serial if !is_serial_waiting => {
+            with(|run| run.is_serial_waiting = true);
+            while running(&DRIVERS) > 0 {
+                sleep(TICK).await;
+            }
+            with(|run| run.is_serial_waiting = false);
+        }
+        _ => return,
+    }
+    if with(|run| run.is_driving) == Some(true) && is_up(command.node) {
+        execute(command).await;
+    }
+}
+
+/// Draws a run's commands from `all`. Returns it with its template, its first command and its singleton.
+fn draw(all: &[Command], wanted: &str, rng: &mut Stream) -> (Run, String, [Option<Command>; 2]) {
+    let drawn = rng.pick(&templates::names(all)).copied().unwrap_or_default();
+    let template = if wanted.is_empty() { drawn } else { wanted };
+    let of = |kinds: &[Kind]| {
+        Vec::from_iter(
+            all.iter().filter(|one| one.template == template && kinds.contains(&one.kind)).cloned(),
+        )
+    };
+    let is_single = of(&[Kind::Parallel, Kind::Serial]).is_empty() | rng.chance(0.5);
+    let width = rng.pick(&WIDTHS).copied().unwrap_or(1);
+    let mut one_of = |kinds: &[Kind]| rng.pick(&of(kinds)).cloned();
+    let (first, singleton) = (one_of(&[Kind::First]), one_of(&[Kind::Singleton]).filter(|_| is_single));
+    let run = Run {
+        repeated: of(if singleton.is_some() {
+            &[Kind::Anytime]
+        } else {
+            &[Kind::Parallel, Kind::Serial, Kind::Anytime]
+        }),
+        width,
+        // Only one runs, since each may destroy what another would check.
+        last: [one_of(&[Kind::Finally, Kind::Eventually]), one_of(&[Kind::Eventually])],
+        has_template: !template.is_empty(),
+        ..Run::default()
+    };
+    (run, template.to_owned(), [first, singleton])
+}
+
+/// The run from the setup until the faults end.
+async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
+    if !await_setup().await {
+        return give_up(
+            "no program has reported `setup_complete`, so no command and no fault began".to_owned(),
+        );
+    }
+    let seed = deployment.plan().map_or(0, sim::plan::Plan::workload_seed);
+    (0..)
+        .zip(&deployment.nodes)
+        .for_each(|(index, _)| control::on(NodeIndex(index), || linux::inside::reseed(seed)));
+    let (run, template, [first, singleton]) =
+        draw(&commands, deployment.setting(TEMPLATE), &mut Stream::fixed(seed, "harness"));
+    RUN.set(Some(run));
+    spawn(throttle::watch());
+    let within = deployment.duration(FINISH_WITHIN);
+    if let Some(first) = first
+        && !finish(&first, within).await
+    {
+        return give_up(format!(
+            "`{}` hasn't ended, so no driver began: if it needs longer, raise `finish-within`",
+            first.name
+        ));
+    }
+    // Nobody expects a setup to sync its files.
+    control::settle_disks();
+    node::record(Fact::Drive { template });
+    fault::resume();
+    sleep(TICK).await;
+    with(|run| run.is_driving = true);
+    let singleton = singleton
+        .map(|command| spawn(async move { await_up(&command, within).await && execute(command).await }));
+    let end = Instant::now() + deployment.duration(Workload::DRIVE_FOR.0);
+    while Instant::now() < end
+        && !fault::are_over()
+        && !singleton.as_ref().is_some_and(|task| task.is_finished())
+    {
+        if commands.is_empty() || running(&WITH_FAULTS) > 0 {
+            coverage::reach(Workload::DRIVER_RUNS);
+        }
+        sleep(TICK).await;
+    }
+    with(|run| run.is_driving = false);
+    fault::pause(Duration::MAX);
+    while fault::are_stopping() {
+        sleep(TICK).await;
+    }
+    control::end_load();
+}
+
+/// Ends the run without a verdict.
+fn give_up(reason: String) {
+    node::record(Fact::RunError { reason });
+    with(|run| run.last = [None, None]);
+    control::end_load();
+}
+
+/// Runs the last command, after the others have ended or are killed.
+pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
+    let within = deployment.duration(FINISH_WITHIN);
+    let Some(([mut last, other], has_template)) =
+        with(|run| (std::mem::take(&mut run.last), run.has_template))
+    else {
+        return true;
+    };
+    sim::stack::prolong_drain(3 * within);
+    if !has_template {
+        sleep(CALM).await;
+    }
+    let end = Instant::now() + within;
+    while last.as_ref().is_none_or(|last| last.kind == Kind::Finally)
+        && running(&WITH_FAULTS) > 0
+        && Instant::now() < end
+    {
+        sleep(TICK).await;
+    }
+    with(|run| Vec::from_iter(run.running.values().map(|(_, task)| task.clone())))
+        .iter()
+        .flatten()
+        .for_each(AbortHandle::abort);
+    sleep(TICK).await;
+    if let Some(killed) = with(|run| run.killed.clone()).flatten()
+        && let Some(skipped) = last.take_if(|last| last.kind == Kind::Finally)
+    {
+        node::record(Fact::Skip {
+            what: format!("`{}`", skipped.name),
+            why: format!("`{killed}` didn't end by itself"),
+        });
+        last = other;
+    }
+    match last {
+        Some(last) => finish(&last, within).await,
+        None => true,
+    };
+    true
+}
+
+/// Whether the program of `node` runs, so that a command can run beside it.
+fn is_up(node: NodeIndex) -> bool {
+    control::process(node).is_some() && control::on(node, || !linux::inspect::processes().is_empty())
+}
+
+/// Waits for the container of `command`, which may still be starting.
+async fn await_up(command: &Command, within: Duration) -> bool {
+    let end = Instant::now() + within;
+    while !is_up(command.node) {
+        if Instant::now() >= end {
+            let reason = format!(
+                "`{}` can't start, since its container doesn't run: one with commands must not end",
+                command.name
+            );
+            give_up(reason);
+            return false;
+        }
+        sleep(TICK).await;
+    }
+    true
+}
+
+/// Runs `command` without others. Returns whether it has ended by itself in time.
+async fn finish(command: &Command, within: Duration) -> bool {
+    await_up(command, within).await && timeout(within, execute(command.clone())).await == Ok(true)
+}
+
+/// Runs `command` in its container. Returns whether it has ended by itself.
+async fn execute(command: Command) -> bool {
+    let number = with(|run| {
+        run.started += 1;
+        run.started
+    });
+    let (number, kind, name) = (number.unwrap_or(0), command.kind, command.name.clone());
+    let task = control::spawn(command.node, on_node(command, number));
+    with(|run| run.running.insert(number, (kind, control::abort_handle(&task))));
+    if kind.meets_faults() {
+        coverage::reach(Workload::DRIVER_RUNS);
+    }
+    let has_ended = task.await.is_ok_and(|has_ended| has_ended);
+    with(|run| {
+        run.running.remove(&number);
+        run.killed = run.killed.take().or((!has_ended).then_some(name));
+    });
+    has_ended
+}
+
+async fn on_node(Command { node, kind, name, words, .. }: Command, number: u32) -> bool {
+    let is_last = matches!(kind, Kind::Eventually | Kind::Finally);
+    node::record(Fact::Command { number, name: name.clone(), is_last });
+    let lines = Arc::new(Mutex::new(VecDeque::new()));
+    let heard = lines.clone();
+    let hear = move |line: Line<'_>| {
+        let (Line::Output(text) | Line::Error(text)) = line;
+        facts::record(text);
+        let mut lines = heard.lock().unwrap_or_else(PoisonError::into_inner);
+        lines.push_back(text.to_owned());
+        if lines.len() > LINES_MOST {
+            lines.pop_front();
+        }
+    };
+    let failure = match linux::inside::converse(words, |_| Poll::Ready(None), hear).await {
+        Ok(End::Exited(0)) => String::new(),
+        Ok(End::Exited(code)) => format!("exit code {code}"),
+        Ok(End::Signalled(signal)) => linux::signal_name(signal),
+        Err(refusal) => {
+            // Otherwise its container has ended.
+            if is_up(node) {
+                give_up(format!("`{name}` can't run: {refusal}"));
+            }
+            return false;
+        }
+    };
+    let lines = std::mem::take(&mut *lines.lock().unwrap_or_else(PoisonError::into_inner));
+    let output = if failure.is_empty() { String::new() } else { Vec::from(lines).join("\n") };
+    node::record(Fact::CommandEnd { number, failure, output });
+    true
+}
