@@ -20,6 +20,8 @@ mod description;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod doctor;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod driven;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod dumps;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod effects;

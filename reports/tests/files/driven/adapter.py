@@ -1,0 +1,98 @@
+"""An adapter for Redis with all operations. `OFFERS` selects some, and `BUG` names one that is wrong."""
+
+import json
+import os
+import socket
+import sys
+import time
+from collections.abc import Callable
+from typing import Any
+
+BUG = os.environ.get("BUG", "")
+SWAP = "if (redis.call('GET', KEYS[1]) or '') == ARGV[1] then redis.call('SET', KEYS[1], ARGV[2]) return 1 end return 0"
+UNLOCK = "if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('DEL', KEYS[1]) end"
+
+
+class Redis:
+    def __init__(self, host: str, port: int) -> None:
+        self.file = socket.create_connection((host, port), 3).makefile("rwb")
+
+    def __call__(self, *words: object) -> Any:
+        parts = [f"*{len(words)}", *(f"${len(str(word))}\r\n{word}" for word in words), ""]
+        self.file.write("\r\n".join(parts).encode())
+        self.file.flush()
+        return self.reply()
+
+    def reply(self) -> Any:
+        line = self.file.readline().decode().strip()
+        if not line:
+            raise ConnectionError("closed")
+        kind, rest = line[0], line[1:]
+        if kind == "-":
+            raise ValueError(rest)
+        if kind == "*":
+            return [self.reply() for _ in range(int(rest))]
+        if kind == "$":
+            return None if rest == "-1" else self.file.read(int(rest) + 2)[:-2].decode()
+        return int(rest) if kind == ":" else rest
+
+
+def slowly(found: Any) -> Any:
+    time.sleep(0.1)
+    return found
+
+
+def transact(db: Redis, steps: list[list[Any]]) -> list[list[Any]]:
+    commands = [("LRANGE", key, 0, -1) if kind == "r" else ("RPUSH", key, new) for kind, key, new in steps]
+    if BUG == "transact":
+        results = [slowly(db(*command)) for command in commands]
+    else:
+        results = [db(*command) for command in [("MULTI",), *commands, ("EXEC",)]][-1]
+    return [[s[0], s[1], list(map(int, r)) if s[0] == "r" else s[2]] for s, r in zip(steps, results, strict=True)]
+
+
+Operations = dict[str, Callable[[Redis, Any], object]]
+RIGHT: Operations = {
+    "put": lambda db, r: db("SET", r["key"], r["value"]),
+    "get": lambda db, r: db("GET", r["key"]),
+    "delete": lambda db, r: db("DEL", r["key"]),
+    "cas": lambda db, r: db("EVAL", SWAP, 1, r["key"], r["expected"] or "", r["value"]) == 1,
+    "add": lambda db, r: db("INCRBY", r["key"], r["amount"]),
+    "count": lambda db, r: int(db("GET", r["key"]) or 0),
+    "insert": lambda db, r: db("SADD", r["key"], r["value"]),
+    "members": lambda db, r: db("SMEMBERS", r["key"]),
+    "append": lambda db, r: db("RPUSH", r["key"], r["value"]),
+    "read": lambda db, r: db("LRANGE", r["key"], 0, -1),
+    "lock": lambda db, r: db("SET", r["key"], r["owner"], "NX", "PX", r["ms"]) == "OK",
+    "unlock": lambda db, r: db("EVAL", UNLOCK, 1, r["key"], r["owner"]),
+    "transact": lambda db, r: transact(db, r["steps"]),
+    "leads": lambda db, _: db("ROLE")[0] == "master",
+}
+WRONG: Operations = {
+    "put": lambda db, r: db("SETNX", r["key"], r["value"]),
+    "cas": lambda db, r: slowly(db("GET", r["key"])) == r["expected"] and db("SET", r["key"], r["value"]) == "OK",
+    "add": lambda db, r: db("SET", r["key"], int(slowly(db("GET", r["key"])) or 0) + r["amount"]),
+    "insert": lambda db, r: db("SADD", r["key"], r["value"]) and db("SCARD", r["key"]) > 4 and db("SPOP", r["key"]),
+    "append": lambda db, r: [db("RPUSH", r["key"], r["value"]) for _ in range(2)],
+    "lock": lambda db, r: not slowly(db("EXISTS", r["key"])) and db("SET", r["key"], r["owner"]) == "OK",
+    "count": lambda db, r: db("GET", r["key"]),
+    "get": lambda db, r: print("reading", flush=True),
+    "delete": lambda db, r: r["name"],
+}
+
+operations = RIGHT | {name: wrong for name, wrong in WRONG.items() if name == BUG}
+db = None
+for line in sys.stdin:
+    request = json.loads(line)
+    try:
+        if request["op"] == "open":
+            address = request["host"], request["port"]
+            answer: object = {"ok": os.environ.get("OFFERS", "").split() or list(RIGHT)}
+        else:
+            db = db or Redis(*address)
+            answer = {"ok": operations[request["op"]](db, request)}
+    except ValueError as error:
+        answer, db = {"failed": str(error)}, None
+    except OSError as error:
+        answer, db = {"unknown" if db else "failed": str(error)}, None
+    print(json.dumps(answer), flush=True)

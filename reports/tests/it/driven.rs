@@ -1,0 +1,143 @@
+//! Systems that the team's own programs drive: through an adapter, or as an Antithesis harness.
+#![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
+#![expect(clippy::disallowed_methods, reason = "tests write files of the machine")]
+
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+use std::process::Command;
+use tempfile::TempDir;
+
+const REDIS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files/driven/redis.yaml");
+const SET_UP: &str =
+    r#"echo '{"antithesis_setup": {"status": "complete"}}' >> $ANTITHESIS_OUTPUT_DIR/sdk.jsonl"#;
+
+/// The exit code of `hogwash` in `folder`, and both its outputs.
+fn hogwash(folder: &Path, environment: &[(&str, &str)], arguments: &[&str]) -> (i32, String) {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+    command.env("HOGWASH_ENGINE", "none").envs(environment.iter().copied());
+    let output = command.args(arguments).current_dir(folder).output().unwrap();
+    (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+}
+
+#[track_caller]
+fn assert_says((code, text): &(i32, String), due: i32, parts: &[&str]) {
+    let joined = Vec::from_iter(text.split_whitespace()).join(" ");
+    assert!(
+        *code == due && parts.iter().all(|part| joined.contains(part)),
+        "{parts:?}, exit code {code}:\n{text}"
+    );
+}
+
+/// Runs `hogwash` on the adapter for Redis, with its variables `OFFERS` and `BUG`.
+fn adapted(offers: &str, bug: &str, arguments: &[&str]) -> (i32, String) {
+    let folder = tempfile::tempdir().unwrap();
+    hogwash(folder.path(), &[("OFFERS", offers), ("BUG", bug)], &[arguments, &[REDIS]].concat())
+}
+
+#[test]
+fn the_trial_names_what_an_adapter_does_wrong() {
+    needs_programs!();
+    let tried = |offers, bug| adapted(offers, bug, &["check", "--adapter"]);
+    assert_says(&tried("", ""), 0, &["ok cas", "ok transact", "the adapter works"]);
+    assert_says(&tried("get put", "put"), 2, &[r#"gives "one", where "two" is right"#]);
+    assert_says(&tried("get put", "get"), 2, &["answers `reading` to", "log to the standard error"]);
+    assert_says(&tried("add count", "count"), 2, &["where a whole number is due"]);
+    assert_says(&tried("get put delete", "delete"), 2, &["with exit code 1", "KeyError: 'name'"]);
+    assert_says(&tried("get put add", ""), 2, &["offers `add` without `count`"]);
+}
+
+#[test]
+#[ignore = "slow: it runs real programs"]
+fn each_wrong_operation_of_an_adapter_breaks_its_law() {
+    needs_programs!();
+    assert_says(&adapted("", "", &["run"]), 0, &["HELD"]);
+    for (offers, bug, law) in [
+        ("get put", "put", "store"),
+        ("get put cas", "cas", "updates"),
+        ("add count", "add", "updates"),
+        ("insert members", "insert", "store"),
+        ("append read", "append", "delivery"),
+        ("lock unlock", "lock", "mutex"),
+        ("transact", "transact", "isolation"),
+    ] {
+        assert_says(&adapted(offers, bug, &["run"]), 1, &[&format!(" {law}")]);
+    }
+}
+
+/// A harness with a server that does nothing, and these scripts as its template `main`.
+fn harness(entry: &str, commands: &[(&str, &str)]) -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    let template = folder.path().join("test/main");
+    std::fs::create_dir_all(&template).unwrap();
+    let entry = format!("{entry}\nexec sleep 1000");
+    for (name, script) in commands.iter().chain(&[("helper_entry", entry.as_str())]) {
+        std::fs::write(template.join(name), format!("#!/bin/sh\n{script}\n")).unwrap();
+        std::fs::set_permissions(template.join(name), PermissionsExt::from_mode(0o755)).unwrap();
+    }
+    let compose = "
+services:
+  server: { command: sleep 1000 }
+  workload: { command: /opt/antithesis/test/v1/main/helper_entry, volumes: ['./test:/opt/antithesis/test/v1'] }
+";
+    std::fs::write(folder.path().join("compose.yaml"), compose).unwrap();
+    folder
+}
+
+fn assertion(kind: &str, message: &str, is_hit: bool, condition: bool) -> String {
+    let fields = serde_json::json!({"antithesis_assert": {
+        "assert_type": kind, "message": message, "hit": is_hit, "must_hit": true, "condition": condition,
+        "location": {"file": "a.go", "begin_line": 7}, "details": {"n": 1},
+    }});
+    format!("echo '{fields}' >> $ANTITHESIS_OUTPUT_DIR/sdk.jsonl")
+}
+
+#[test]
+fn commands_run_in_the_order_of_their_kinds() {
+    needs_programs!();
+    let commands = [
+        ("first_a", "mkdir /tmp/up"),
+        ("parallel_driver_b", "set -e; mkdir /tmp/up/$$; sleep 1; test ! -e /tmp/alone; rmdir /tmp/up/$$"),
+        (
+            "serial_driver_c",
+            "set -e; mkdir /tmp/alone; sleep 0.3; test -z \"$(ls /tmp/up)\"; rmdir /tmp/alone",
+        ),
+        (
+            "singleton_driver_d",
+            "set -e; mkdir /tmp/alone; sleep 5; test -z \"$(ls /tmp/up)\"; rmdir /tmp/alone",
+        ),
+        ("anytime_e", "test -e /tmp/up && $ANTITHESIS_STOP_FAULTS 1"),
+        ("finally_f", "test ! -e /tmp/alone && rmdir /tmp/up"),
+        ("eventually_g", &assertion("sometimes", "never true", false, false)),
+    ];
+    let folder = harness(SET_UP, &commands);
+    let batch =
+        hogwash(folder.path(), &[], &["fuzz", "compose.yaml", "--seeds", "8", "--base", "0", "--jobs", "1"]);
+    assert_says(&batch, 0, &["assertions and commands: 7 of 8 reached", "never true"]);
+}
+
+#[test]
+fn a_failed_assertion_is_named_and_shrinking_removes_commands() {
+    needs_programs!();
+    let third =
+        format!("echo >> /tmp/n; [ $(wc -l < /tmp/n) -lt 3 ] || {}", assertion("always", "few", true, false));
+    let folder = harness(SET_UP, &[("serial_driver_a", &third)]);
+    let hogwash = |arguments: &[&str]| hogwash(folder.path(), &[], arguments);
+    let failure = r#"the assertion `few` fails on workload-app-1 at a.go:7: {"n":1}"#;
+    assert_says(&hogwash(&["run", "compose.yaml"]), 1, &[failure]);
+    assert_says(&hogwash(&["shrink", "latest", crate::NO_LIMIT]), 0, &["serial_driver_a 3 times"]);
+}
+
+#[test]
+fn a_harness_that_cannot_be_judged_says_why() {
+    needs_programs!();
+    for (entry, commands, code, words) in [
+        (SET_UP, &[("driver_a", "")][..], 2, "its name must begin with one of first_"),
+        (SET_UP, &[("finally_a", "")], 2, "a test template needs a driver"),
+        ("", &[("anytime_a", "")], 4, "no program has reported `setup_complete`"),
+        (SET_UP, &[], 4, "evaluated"),
+        (SET_UP, &[("anytime_a", "echo sorry; exit 3")], 1, "`main/anytime_a` ends with exit code 3: sorry"),
+        (SET_UP, &[("anytime_a", ""), ("eventually_b", "sleep 999")], 1, "`main/eventually_b` hasn't ended"),
+    ] {
+        assert_says(&hogwash(harness(entry, commands).path(), &[], &["run", "compose.yaml"]), code, &[words]);
+    }
+}

@@ -1,0 +1,12 @@
+services:
+  primary:
+    image: redis:7
+    command: redis-server --appendonly yes --appendfsync ${SYNC:-everysec}
+  replica:
+    image: redis:7
+    command: redis-server --replicaof primary 6379
+  adapter:
+    build: .
+
+x-hogwash:
+  client: adapter
