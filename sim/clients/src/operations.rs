@@ -69,10 +69,11 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
         }
         let _poisoning = poison.filter(|_| client.index == 0).map(sim::task::spawn);
         let mut operations = client.operations;
+        let last_ns = operations.last().map_or(0, |last| last.at_ns);
+        let end = Instant::from_nanos(client.deployment.plan().map_or(last_ns, |plan| plan.duration_ns));
         if settings.is_mixed() || settings.protocol.about().needs_preparation {
-            let end = operations.last().map_or(0, |last| last.at_ns);
             // The requests that were due meanwhile would all come at once. But a run without any would show nothing.
-            if mix::prepare(&settings, Instant::from_nanos(end)).await {
+            if mix::prepare(&settings, end).await {
                 operations.retain(|operation| operation.at_ns >= Instant::now().as_nanos());
             }
         }
@@ -94,6 +95,8 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
             under_way.push(sim::task::spawn(async move { caller.make(operation).await }));
             under_way.retain(|task| !task.is_finished());
         }
+        // It waits as for a further request, so that the run until then is the same with and without one.
+        sleep_until(end).await;
         for task in under_way {
             let _ = task.await;
         }
@@ -331,10 +334,10 @@ impl Caller {
             Ask::Transact(script) => {
                 timeout(left(), script.run(&mut connection, settings, id)).await.map_err(unanswered)??
             }
-            Ask::Step(step) => timeout(left(), connection.step(step, mix::next_id))
-                .await
-                .map_err(unanswered)?
-                .map(|()| id.digest())?,
+            Ask::Step(step) => {
+                timeout(left(), connection.step(step, mix::next_id)).await.map_err(unanswered)??;
+                id.digest()
+            }
             Ask::Write { key, .. } | Ask::Read { key } if !connection.keeps_data() => {
                 timeout(left(), connection.get(key, false)).await.map_err(unanswered)??;
                 Digest::of(b"")
@@ -355,12 +358,8 @@ impl Caller {
             Ask::Write { key, value } => {
                 let output = value::digest(value, settings.value_bytes);
                 if !std::mem::replace(is_recorded, true) {
-                    record(Fact::Write {
-                        id,
-                        key: settings.name(key),
-                        value: output,
-                        over: vec![Digest::ANY],
-                    });
+                    let (key, over) = (settings.name(key), vec![Digest::ANY]);
+                    record(Fact::Write { id, key, value: output, over });
                 }
                 watched::send(&settings.store, key, id, Some(output));
                 timeout(left(), connection.set(key, value)).await.map_err(unanswered)??;

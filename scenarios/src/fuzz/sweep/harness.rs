@@ -35,7 +35,7 @@ impl Sweep<'_> {
         let mut agenda = Agenda::new(Queue::new(true), self.dense(system, clusters, census));
         self.open_with(RUNS, system, census, &mut agenda, &mut swept, runs);
         let Some(made) = agenda.dense.as_ref().map(|dense| dense.made) else { return swept };
-        if self.work.batch.time_limit.is_some() {
+        if self.fills {
             self.open_with(u64::MAX, system, census, &mut agenda, &mut swept, runs);
         }
         Swept { state: if made < RUNS { swept.state } else { State::Complete }, ..swept }

@@ -8,9 +8,11 @@ use sim::node::record;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
+type ByReplica = BTreeMap<String, String>;
+
 thread_local! {
     /// By kind and key, what each replica has recorded last. Each world has its own thread.
-    static RECORDED: RefCell<BTreeMap<(&'static str, String), BTreeMap<String, String>>> = RefCell::default();
+    static RECORDED: RefCell<BTreeMap<(&'static str, String), ByReplica>> = RefCell::default();
 }
 
 /// The content of a key. Replicas that agree have equal ones.

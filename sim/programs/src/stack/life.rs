@@ -87,6 +87,10 @@ pub(super) async fn run(mut program: Program, process: Process) {
             return std::future::pending().await;
         }
     };
+    record_end(end);
+}
+
+fn record_end(end: ProgramEnd) {
     if !has_null_device() {
         node::record(Fact::RunError {
             reason: format!("{end}, and this host's `/dev/null` isn't a writable device"),
