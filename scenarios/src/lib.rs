@@ -72,6 +72,7 @@
 mod aims;
 #[cfg(not(live))]
 pub mod assertions;
+#[cfg(not(live))]
 mod boot;
 pub mod case;
 pub mod costs;
