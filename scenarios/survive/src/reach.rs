@@ -18,6 +18,7 @@ mod conditions;
 mod diff;
 mod edits;
 mod renames;
+mod replaced;
 mod sides;
 mod tally;
 mod tokens;
