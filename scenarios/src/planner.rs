@@ -4,6 +4,7 @@ mod change;
 mod deal;
 mod pipeline;
 mod prey;
+pub mod rolling;
 pub(crate) mod stalls;
 
 use crate::diagnostics::{nearest, one_of};

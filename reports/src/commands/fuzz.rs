@@ -36,9 +36,11 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         return around::around(program, arguments);
     }
     let selection = select(program, arguments)?;
+    #[cfg(not(hogwash_lean))]
+    let selection = super::survive::begin_with(program, arguments, selection)?;
     let started = started(arguments, &selection)?;
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;
-    show_software(program, &batch);
+    show_software(program, &batch)?;
     if let Some(url) = &arguments.publish {
         remote::fetch(url, &program.common.store)?;
     }
@@ -95,7 +97,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
 }
 
 /// Says what the systems of the batch are taken for, and which versions of known products they run. Drawn limits are in each run's own summary.
-fn show_software(program: &Program, batch: &Batch) {
+fn show_software(program: &Program, batch: &Batch) -> Result<()> {
     let stack = program.stack.as_ref();
     for Target { scenario, variant } in &batch.targets {
         let Ok(mut plan) = planner::plan(scenario, stack, variant.as_deref(), 0, &batch.overrides) else {
@@ -105,6 +107,7 @@ fn show_software(program: &Program, batch: &Batch) {
             scenario.settings.contains_key(name) || batch.overrides.iter().any(|(key, _)| key == name)
         };
         plan.settings.retain(|name, _| !name.ends_with(".limits") || is_given(name));
+        software::check_release(program, &plan)?;
         let all = programs::software(&plan, stack);
         let lines =
             [crate::run::system::of(&plan), software::of(&all)].map(|it| conclusion::summary(&it)).concat();
@@ -122,6 +125,7 @@ fn show_software(program: &Program, batch: &Batch) {
             println!("{}", harmless(&format!("{} runs:\n{}", scenario.name, lines.join("\n"))));
         }
     }
+    Ok(())
 }
 
 fn select(program: &Program, arguments: &FuzzArgs) -> Result<Selection> {
@@ -229,8 +233,12 @@ pub(super) struct Finished {
 /// Prints the results. Failures come last, because that is where readers of a log start. Pages take long, so they follow all else.
 pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> Result<Finished> {
     let failures = summary.failures.iter().enumerate();
-    let failures =
-        failures.map(|(index, one)| failure(program, one, how.started, index < PAGES_MOST)).collect();
+    let mut failures =
+        Vec::from_iter(failures.map(|(index, one)| failure(program, one, how.started, index < PAGES_MOST)));
+    // The sources are at hand only where the batch has run.
+    if how.name.is_some() && !summary.interrupted {
+        crate::compose::add_lines_of_flows(program, &summary.failures, &mut failures);
+    }
     let mut report = batch::Batch::new(summary, failures, how.junit, how.started, program.call());
     let mut added = Ok(());
     let mut add = |run: &Run, result: &RunResult, is_missed: bool| {
