@@ -47,6 +47,8 @@ pub(super) async fn finish(deployment: Arc<Deployment>) {
     let mut ready: Task = Box::pin(async move { life::all_ready(&awaited).await });
     if deployment.workload().work == Work::Flows {
         ready = crate::judging::learn_flows(deployment, ready);
+    } else if crate::harness::is_used(&deployment) {
+        ready = Box::pin(async { _ = crate::harness::await_setup().await });
     }
     let _ = time::timeout(limit, spawn(ready)).await;
     linux::branch::point().await;
