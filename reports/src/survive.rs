@@ -81,12 +81,15 @@ pub(crate) struct Rollout {
     pub(crate) stages: Vec<StageOverview>,
     /// What the versions do differently on purpose.
     pub(crate) differences: Vec<String>,
+    /// Whether one run has all its stages, as for a cluster. Then there is neither `--only` nor `--rules`.
+    pub(crate) is_one_run: bool,
 }
 
 impl Rollout {
     pub(crate) fn of(whole: &survive::rollout::Whole) -> Self {
         let rehearsal = whole.rehearsal();
         Self {
+            is_one_run: false,
             summary: whole.summary(),
             outline: whole.outline.clone(),
             stages: rehearsal.overview(&whole.staged.change),
@@ -319,11 +322,17 @@ impl<'a> Survey<'a> {
         outline.iter().cloned().chain(differences.iter().map(|line| format!("new in {line}"))).collect()
     }
 
+    fn is_one_run(&self) -> bool {
+        self.rollout.is_some_and(|rollout| rollout.is_one_run)
+    }
+
     /// What else a reader must know to trust the answers.
     fn caveats(&self) -> Vec<String> {
         let of_faults = self.rollout.is_none().then(|| words::caveats(self.plan, self.start, self.answers));
-        let rules = (self.rollout.is_some() && self.answers.iter().any(|answer| self.fails(answer)))
-            .then(|| "the rules file is a text file of yours, which `--rules FILE` names".to_owned());
+        let rules = (self.rollout.is_some()
+            && !self.is_one_run()
+            && self.answers.iter().any(|answer| self.fails(answer)))
+        .then(|| "the rules file is a text file of yours, which `--rules FILE` names".to_owned());
         [self.notes.clone(), of_faults.unwrap_or_default(), Vec::from_iter(rules)].concat()
     }
 
@@ -383,7 +392,7 @@ impl<'a> Survey<'a> {
     fn command(&self, answer: &Answer) -> String {
         match &answer.run {
             Some(run) => format!("{} report {}", self.call, quoted(run)),
-            None if answer.id == Start::ID => self.again.clone(),
+            None if answer.id == Start::ID || self.is_one_run() => self.again.clone(),
             None => format!("{} --only {}", self.again, quoted(&answer.id)),
         }
     }

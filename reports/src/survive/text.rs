@@ -53,7 +53,9 @@ pub(crate) fn text(survey: &Survey<'_>, paint: Paint, is_verbose: bool) -> Strin
     if survey.before.is_none() && survey.answers.iter().any(|answer| survey.fails(answer)) {
         let _ = writeln!(text, "Record these findings as known: {} --adopt FILE", survey.again);
     }
-    let _ = writeln!(text, "Ask one again: {} --only QUESTION", survey.again);
+    if !survey.is_one_run() {
+        let _ = writeln!(text, "Ask one again: {} --only QUESTION", survey.again);
+    }
     text
 }
 

@@ -1,5 +1,7 @@
 //! Finds the clusters among the services of a compose file, and chooses their clients and faults.
 
+mod topics;
+
 use crate::model::{Condition, Container};
 use crate::service::Service;
 use crate::write::quoted;
@@ -17,6 +19,9 @@ pub(super) const ANY_FAULTS: &str =
     "\n[[fault]]\ntimes = \"1..2\"\nat = \"8s..18s\"\nfor = \"1s..10s\"\ninject = \"any\"\n";
 /// The seconds of load and faults after a cluster's start.
 const SECONDS: u64 = 30;
+
+/// How long a managed primary stays away. Sentinel notices that after 30 or 60 s by default.
+const FAILOVER_SECONDS: u64 = 80;
 
 /// Notes the cluster product whose server `container` starts.
 pub(super) fn recognize(container: &mut Container) {
@@ -149,23 +154,28 @@ impl Group {
         self.nodes() > 1 && self.product().fails_over
     }
 
-    /// The keys of `[workload]` for clients of it.
+    /// Why clients can't use each member that they can't.
+    fn unusable(&self) -> Vec<String> {
+        let why = |one: &Server| {
+            Some(format!("hogwash's clients can't use {}: {}", one.role, one.instance.client().err()?))
+        };
+        self.0.iter().filter_map(why).collect()
+    }
+
+    /// The keys of `[workload]` for clients of it. They leave out the members that they can't use.
     fn workload(&self) -> Result<Vec<(&'static str, String)>> {
-        let mut logins = Vec::new();
-        for Server { role, instance, .. } in &self.0 {
-            match instance.client() {
-                Ok(login) => logins.extend(login),
-                Err(why) => bail!("hogwash's clients can't use {role}: {why}"),
-            }
-        }
-        let Some(Login { user, password, database }) = logins.first() else {
-            bail!("hogwash's clients can't use {}: name a client in `x-hogwash`", self.roles())
+        let usable = Vec::from_iter(self.0.iter().filter(|server| server.instance.client().is_ok()));
+        let login = usable.iter().find_map(|server| server.instance.client().ok()?);
+        let Some(Login { user, password, database }) = &login else {
+            let other = format!("hogwash's clients can't use {}: name a client in `x-hogwash`", self.roles());
+            bail!(self.unusable().into_iter().next().unwrap_or(other))
         };
         let address =
             |server: &Server| format!("{}:{}", server.role, server.instance.port().unwrap_or_default());
-        let target = Vec::from_iter(self.0.iter().map(address)).join(", ");
+        let target = Vec::from_iter(usable.iter().copied().map(address)).join(", ");
         let client = self.product().protocol.scheme();
-        let has_copies = self.nodes() > 1 && Workload::named(client).is_some_and(|it| it.asks_for_copies);
+        let nodes: u64 = usable.iter().map(|server| server.nodes).sum();
+        let has_copies = nodes > 1 && Workload::named(client).is_some_and(|it| it.asks_for_copies);
         let texts = [
             ("client", client),
             ("target", &target),
@@ -173,6 +183,10 @@ impl Group {
             ("user", user),
             ("password", password),
             ("database", database),
+            (
+                "start-date",
+                &self.0.iter().filter_map(|server| server.instance.start_date()).max().unwrap_or_default(),
+            ),
         ];
         Ok(texts
             .into_iter()
@@ -187,6 +201,8 @@ pub(super) struct Tested {
     group: Group,
     /// The other groups, such as its ZooKeeper.
     others: Vec<Group>,
+    /// Whether a manager replaces its primary, as Sentinel does.
+    is_managed: bool,
     /// The keys of `[workload]`.
     pub(super) workload: Vec<(&'static str, String)>,
 }
@@ -211,7 +227,8 @@ pub(super) fn arrange(mut project: Project, arguments: &Selection) -> Result<Pro
     }
     let Some(chosen) = choose(&project, &groups, arguments.tests_cluster) else { return Ok(project) };
     let group = groups.remove(chosen);
-    let workload = match group.workload() {
+    check_secrets([&group].into_iter().chain(&groups), &project.services)?;
+    let mut workload = match group.workload() {
         _ if project.workload.iter().any(|(key, value)| key == "client" && value == "\"none\"") => Vec::new(),
         Err(error) if !arguments.tests_cluster => {
             project.notes.push(error.to_string());
@@ -219,10 +236,40 @@ pub(super) fn arrange(mut project: Project, arguments: &Selection) -> Result<Pro
         }
         workload => workload?,
     };
+    if !workload.is_empty() {
+        project
+            .notes
+            .extend(group.unusable().into_iter().map(|why| format!("{why}; it runs, and faults hit it")));
+        topics::follow(&mut project, group.product().protocol.scheme(), &mut workload);
+    }
     join_all([&group].into_iter().chain(&groups), &mut project.services);
     project.notes.retain(|note| note != select::ONLY_STORES);
-    project.tested = Some(Tested { group, others: groups, workload });
+    let is_manager =
+        |service: &Service| service.instance().is_some_and(|instance| instance.manages_failover());
+    let is_managed = group.nodes() > 1 && project.services.iter().any(is_manager);
+    project.tested = Some(Tested { group, others: groups, is_managed, workload });
     Ok(project)
+}
+
+/// Refuses a member of `groups` that lacks a certificate or a secret, unless another of the `services` may write that.
+fn check_secrets<'a>(groups: impl Iterator<Item = &'a Group> + Clone, services: &[Service]) -> Result<()> {
+    let servers = groups.flat_map(|group| &group.0);
+    let others =
+        (0..).zip(services).filter(|(index, _)| servers.clone().all(|server| server.index != *index));
+    let written =
+        BTreeSet::from_iter(others.flat_map(|(_, service)| &service.named_volumes).map(|(name, _)| name));
+    for Server { index, role, instance, .. } in servers.clone() {
+        let volumes = || services[*index].named_volumes.iter();
+        let is_written = |path: &String| {
+            volumes().any(|(name, target)| written.contains(name) && path.starts_with(target))
+        };
+        if let Some(path) = instance.missing_secrets().into_iter().find(|path| !is_written(path)) {
+            bail!(
+                "{role} needs the file {path} for TLS or its logins, and none of its volumes or secrets has that: make it first"
+            );
+        }
+    }
+    Ok(())
 }
 
 /// The index of the group that clients use: the one that `x-hogwash` names, or else the largest that no other needs.
@@ -302,7 +349,10 @@ impl Tested {
     /// The scenario's keys for its length, its disks and its network.
     pub(super) fn timing(&self) -> String {
         let start = self.start_seconds();
-        let mut text = format!("duration = \"{}s\"\n", start + SECONDS);
+        let mut text = format!(
+            "duration = \"{}s\"\n",
+            start + SECONDS + if self.is_managed { FAILOVER_SECONDS } else { 0 }
+        );
         let _ = writeln!(
             text,
             "# Faults meet a cluster whose first files are on disk.\ndisk.warm = \"{start}s\""
@@ -331,6 +381,10 @@ impl Tested {
             "100ms..5s",
             format!("crash = {{ role = \"{roles}\", count = \"1..{nodes}\" }}"),
         );
+        if self.is_managed {
+            let crash = format!("crash = {{ leader-of = \"{roles}\" }}");
+            fault("loss-of-primary", "times = 1", &format!("{FAILOVER_SECONDS}s"), crash);
+        }
         fault(
             "shared-power-loss",
             "chance = 0.3",

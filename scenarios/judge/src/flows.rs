@@ -57,8 +57,6 @@ const NO_MESSAGE: &str = "no message flows. Messages can come from a producer in
 
 /// The pause between two looks at the [`Phase`].
 const POLL: Duration = Duration::from_millis(100);
-/// The setting with the steps of a rollout, whose operator ends the load.
-const ROLLOUT: &str = "workload.rollout-steps";
 
 /// How far the follower of this world has got.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -185,8 +183,9 @@ async fn trouble(follower: &RefCell<Follower>, shelves: &Shelves, flows: &[Flow]
         false => None,
     };
     follower.borrow_mut().aims = Aims::new(&deployment, flows, stream(&deployment, "aims"));
+    // The operator of a rollout ends the load.
     let is_rollout =
-        deployment.plan().and_then(|plan| plan.settings.get(ROLLOUT)).is_some_and(|steps| !steps.is_empty());
+        deployment.plan().is_some_and(|plan| plan.faults.iter().any(|it| fault::turns::of(it).is_some()));
     while !fault::are_over() && (is_rollout || !follower.borrow_mut().aims.are_spent()) {
         sleep(PAUSE).await;
         shelves.tidy(&mut follower.borrow_mut().writers);

@@ -1,8 +1,7 @@
 //! The certificates among a system's files, and when they are valid.
 #![expect(clippy::disallowed_methods, reason = "the files are the machine's")]
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
+use programs::certificates::validity;
 use sim::plan::Plan;
 use std::path::{Path, PathBuf};
 
@@ -11,8 +10,6 @@ const START_S: i64 = 1_767_225_600;
 const DAY_S: i64 = 86_400;
 /// Clocks that are all off by more were set on purpose.
 const SKEW_NS: u64 = 60 * crate::SECOND_NS;
-/// A file with more certificates is a list of authorities, of which the system uses few.
-const CHAIN_MOST: usize = 5;
 const DEPTH_MOST: usize = 5;
 /// Folders with certificates that the system doesn't use.
 const SKIPPED: [&str; 7] = ["node_modules", "venv", "vendor", "target", "test", "tests", "site-packages"];
@@ -82,37 +79,6 @@ fn search(path: &Path, depth: usize, files: &mut Vec<PathBuf>) {
             search(&entry.path(), depth + 1, files);
         }
     }
-}
-
-/// When all certificates of the chain in a PEM file are valid. It may also have keys.
-fn validity(pem: &str) -> Option<(i64, i64)> {
-    let chain: Vec<&str> = pem.split("-----BEGIN CERTIFICATE-----").skip(1).collect();
-    let used = if chain.len() > CHAIN_MOST { &chain[..1] } else { &chain };
-    let each = used.iter().filter_map(|rest| validity_of(rest.split_once("-----END CERTIFICATE-----")?.0));
-    each.reduce(|one, other| (one.0.max(other.0), one.1.min(other.1)))
-}
-
-/// The validity of one certificate in Base64.
-fn validity_of(text: &str) -> Option<(i64, i64)> {
-    let certificate = STANDARD.decode(String::from_iter(text.split_whitespace())).ok()?;
-    let fields = items(items(&certificate)?.first()?)?;
-    // No other field is a pair of times (RFC 5280, 4.1).
-    fields.iter().find_map(|field| match &items(field)?[..] {
-        [from, until] => seconds(from).zip(seconds(until)),
-        _ => None,
-    })
-}
-
-/// The items of a sequence in DER.
-fn items(der: &[u8]) -> Option<Vec<Vec<u8>>> {
-    yasna::parse_der(der, |sequence| sequence.collect_sequence_of(|item| item.read_der())).ok()
-}
-
-/// A time in DER, whose year has two digits or four, in seconds since 1970.
-fn seconds(der: &[u8]) -> Option<i64> {
-    let short = yasna::parse_der(der, |time| Ok(*time.read_utctime()?.datetime()));
-    let time = short.or_else(|_| yasna::parse_der(der, |time| Ok(*time.read_generalized_time()?.datetime())));
-    Some(time.ok()?.unix_timestamp())
 }
 
 #[cfg(test)]

@@ -42,6 +42,8 @@ pub fn prepared(mut plan: Plan, is_guessed: bool) -> Plan {
     plan.faults.clear();
     plan.expect.clear();
     plan.workload.steps.clear();
+    // Both versions start differently, so no run could share its boot.
+    plan.settings.retain(|name, _| ![sim::boot::BOOT, sim::boot::LATE].contains(&name.as_str()));
     if is_guessed {
         plan.workload.rate_per_s = plan.workload.rate_per_s.min(RATE_PER_S);
     }

@@ -151,7 +151,11 @@ impl Connection {
         self.expect(TUNE).await?;
         self.send(method(TUNE_OK, &[&[0, 1], &length_of(FRAME_BYTES), &HEARTBEAT_SECONDS.to_be_bytes()]))
             .await?;
-        self.call(OPEN, &[&short("/"), &short(""), &[0]]).await
+        self.call(
+            OPEN,
+            &[&short(super::access::get().virtual_host.as_deref().unwrap_or("/")), &short(""), &[0]],
+        )
+        .await
     }
 
     /// Sends a method whose answer has the next number.

@@ -2,6 +2,7 @@
 //! <https://etcd.io/docs/latest/learning/api_guarantees/>.
 
 mod health;
+mod login;
 mod maintenance;
 mod operations;
 mod watch;
@@ -75,7 +76,8 @@ pub(super) struct Connection {
 
 impl Speak for Connection {
     async fn open(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
-        let http = http::Connection::open(settings, endpoint).await?;
+        let mut http = http::Connection::open(settings, endpoint).await?;
+        login::log_in(&mut http).await?;
         Ok(Self { http, endpoint: endpoint.clone(), settings: Arc::new(settings.clone()) })
     }
 

@@ -25,6 +25,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 pub(super) const ABOUT: About = About {
     needs_preparation: true,
+    settings: &[super::settings::COPIES, super::settings::IN_SYNC, super::access::SASL],
     repertoire: &REPERTOIRE,
     choices: super::mix::of_messages,
     read_replicas: Some(|settings| Box::pin(read_replicas(settings))),
@@ -186,7 +187,7 @@ impl Connection {
                 Err(Trouble::refused(
                     401,
                     format!(
-                        "this listener needs a login by SASL, which the built-in client lacks ({})",
+                        "this listener needs a login by SASL: set `workload.sasl`, `user` and `password` ({})",
                         why.1.split(';').next().unwrap_or_default()
                     ),
                 ))

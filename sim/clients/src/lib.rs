@@ -9,6 +9,7 @@
 //! short), add a line to `protocols!`, and test it in `sim/programs/tests/clients.rs`. The compiler reports what is missing.
 
 mod about;
+pub mod access;
 mod agent;
 mod amqp;
 mod binary;

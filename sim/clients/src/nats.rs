@@ -26,7 +26,7 @@ use std::cell::Cell;
 
 pub(super) const ABOUT: About = About {
     begin: Some(record_caveat),
-    settings: &[STORAGE, RETENTION],
+    settings: &[STORAGE, RETENTION, super::settings::COPIES],
     repertoire: &REPERTOIRE,
     choices: |setting| {
         // A stream that removes its messages leaves little to read again.
@@ -166,15 +166,21 @@ impl Broker for Connection {
 
 impl Replica for Connection {
     async fn connect(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
-        let mut wire = Wire::connect(endpoint).await.map_err(Trouble::unavailable)?;
+        let access = super::access::get();
+        let wire = match access.is_greeted_first {
+            true => Wire::connect_plainly(endpoint).await,
+            false => Wire::connect(endpoint).await,
+        };
+        let mut wire = wire.map_err(Trouble::unavailable)?;
         let info = wire.line().await.map_err(Trouble::unavailable)?;
         let Some(info) = info.strip_prefix("INFO ") else {
             return Err(Trouble::unavailable(strange("greeting of NATS", &info)));
         };
         let mut info = serde_json::from_str::<Value>(info).unwrap_or_default();
-        if info["tls_required"] == true {
-            return Err(Trouble::refused(501, "this port needs TLS, which the built-in client lacks"));
+        if info["tls_required"] == true && access.tls.is_none() {
+            return Err(Trouble::refused(501, "this port needs TLS: set `workload.tls`"));
         }
+        wire.secure().await.map_err(Trouble::unavailable)?;
         let mut numbers =
             info["version"].as_str().unwrap_or_default().split('.').map(|it| it.parse().unwrap_or(0));
         let version = [(); 2].map(|()| numbers.next().unwrap_or(0));
@@ -182,6 +188,10 @@ impl Replica for Connection {
         let mut hello = json!({"verbose": false, "headers": true, "no_responders": true});
         if !settings.login.password.is_empty() {
             (hello["user"], hello["pass"]) = (json!(settings.login.user), json!(settings.login.password));
+        } else if !access.user.is_empty() {
+            (hello["user"], hello["pass"]) = (json!(access.user), json!(access.password));
+        } else if !access.password.is_empty() {
+            hello["auth_token"] = json!(access.password);
         }
         let inbox = format!("_INBOX.{}", OPENED.replace(OPENED.get() + 1));
         wire.send(format!("CONNECT {hello}\r\nSUB {inbox} 1\r\n")).await.map_err(Trouble::unavailable)?;

@@ -86,7 +86,9 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
             under_way.retain(|task| !task.is_finished());
         }
         // It waits as for a further request, so that the run until then is the same with and without one.
-        sleep_until(end).await;
+        if !super::rollouts::has_load_ended() {
+            sleep_until(end).await;
+        }
         for task in under_way {
             let _ = task.await;
         }

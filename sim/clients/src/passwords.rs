@@ -2,7 +2,7 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use hmac::{Hmac, KeyInit, Mac};
+use hmac::{EagerHash, Hmac, KeyInit, Mac};
 use md5::Md5;
 use sha1::Sha1;
 use sha2::{Digest, Sha256};
@@ -13,22 +13,23 @@ pub(super) const SCRAM_FIRST: &str = "n,,n=,r=hogwash";
 /// Hashing takes real time, which no timeout of the simulation ends.
 const ITERATIONS_MOST: u32 = 1_000_000;
 
-/// The client's last message in SCRAM-SHA-256 (RFC 7677), after the first ones of both; `None` if the server's is malformed.
-pub(super) fn scram(password: &str, [client, server]: [&str; 2]) -> Option<String> {
+/// The client's last message in SCRAM with the hash `H` (RFC 7677), after the first ones of both; `None` if the server's is malformed.
+pub(super) fn scram<H: EagerHash>(password: &str, [client, server]: [&str; 2]) -> Option<String> {
     let field = |name: &str| server.split(',').find_map(|field| field.strip_prefix(name));
     let salt = STANDARD.decode(field("s=")?).ok()?;
     let iterations = field("i=")?.parse().ok().filter(|count| *count <= ITERATIONS_MOST)?;
-    let key = hmac(&salted(password, &salt, iterations), b"Client Key");
+    let key = mac::<H>(&salted::<H>(password, &salt, iterations), b"Client Key");
     let last = format!("c=biws,r={}", field("r=")?);
     let signed = format!("{},{server},{last}", client.strip_prefix("n,,")?);
-    let signature = hmac(&Sha256::digest(&key), signed.as_bytes());
+    let signature = mac::<H>(&H::digest(&key), signed.as_bytes());
     Some(format!("{last},p={}", STANDARD.encode(xor(&key, &signature))))
 }
 
 /// What PostgreSQL stores of `password`, with one round of hashing in place of 4096.
 pub(super) fn quick_verifier(password: &str) -> String {
     let salt = b"hogwash";
-    let [client, server] = [b"Client Key", b"Server Key"].map(|name| hmac(&salted(password, salt, 1), name));
+    let [client, server] =
+        [b"Client Key", b"Server Key"].map(|name| hmac(&salted::<Sha256>(password, salt, 1), name));
     let [salt, stored, server] =
         [&salt[..], &Sha256::digest(client), &server].map(|bytes| STANDARD.encode(bytes));
     format!("SCRAM-SHA-256$1:{salt}${stored}:{server}")
@@ -60,16 +61,20 @@ pub(super) fn caching_sha2(password: &str, salt: &[u8]) -> Vec<u8> {
 }
 
 /// The first block of PBKDF2.
-fn salted(password: &str, salt: &[u8], iterations: u32) -> Vec<u8> {
-    let mut block = hmac(password.as_bytes(), &[salt, &1_u32.to_be_bytes()].concat());
+fn salted<H: EagerHash>(password: &str, salt: &[u8], iterations: u32) -> Vec<u8> {
+    let mut block = mac::<H>(password.as_bytes(), &[salt, &1_u32.to_be_bytes()].concat());
     (1..iterations).fold(block.clone(), |all, _| {
-        block = hmac(password.as_bytes(), &block);
+        block = mac::<H>(password.as_bytes(), &block);
         xor(&all, &block)
     })
 }
 
 pub(super) fn hmac(key: &[u8], message: &[u8]) -> Vec<u8> {
-    let mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC takes keys of any length");
+    mac::<Sha256>(key, message)
+}
+
+fn mac<H: EagerHash>(key: &[u8], message: &[u8]) -> Vec<u8> {
+    let mac = Hmac::<H>::new_from_slice(key).expect("HMAC takes keys of any length");
     mac.chain_update(message).finalize().into_bytes().to_vec()
 }
 
@@ -92,10 +97,10 @@ mod tests {
     fn each_method_gives_the_answer_that_servers_expect() {
         let server = "r=hogwashXY,s=c2FsdA==,i=4096";
         assert_eq!(
-            scram("secret", [SCRAM_FIRST, server]).unwrap(),
+            scram::<Sha256>("secret", [SCRAM_FIRST, server]).unwrap(),
             "c=biws,r=hogwashXY,p=GZYwS4nr+hpO7nM832KBEmRsG+aF6IiIBtU++qOSOLI="
         );
-        assert_eq!(scram("secret", [SCRAM_FIRST, "r=hogwashXY,s=c2FsdA==,i=4000000000"]), None);
+        assert_eq!(scram::<Sha256>("secret", [SCRAM_FIRST, "r=hogwashXY,s=c2FsdA==,i=4000000000"]), None);
         assert_eq!(md5("ann", "secret", b"salt"), "md5b8f5ba9f485dba302ec0963f7ee9ba8f");
         assert_eq!(STANDARD.encode(native("secret", b"salt")), "MEURE0ZEOa+/vAr0vaV//lX/Zp4=");
         assert_eq!(

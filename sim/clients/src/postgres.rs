@@ -154,7 +154,8 @@ impl Connection {
                 }
                 (b'R', Some([0, 0, 0, 11])) => {
                     let first = String::from_utf8_lossy(&body[4..]);
-                    let last = passwords::scram(&login.password, [passwords::SCRAM_FIRST, &first]);
+                    let last =
+                        passwords::scram::<sha2::Sha256>(&login.password, [passwords::SCRAM_FIRST, &first]);
                     self.send(b'p', last.ok_or_else(|| strange("message of SCRAM", &first))?.as_bytes())
                         .await?;
                 }

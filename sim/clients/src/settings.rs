@@ -15,6 +15,8 @@ use std::time::Duration;
 pub(super) const STAY: &str = "workload.stay";
 pub(super) const BUCKET: &str = "workload.bucket";
 pub(super) const STORAGE: &str = "workload.storage";
+pub(super) const COPIES: &str = "workload.copies";
+pub(super) const IN_SYNC: &str = "workload.in-sync";
 pub(super) const ACKNOWLEDGE: &str = "workload.acknowledge";
 pub(super) const CONSUMER_LAG: &str = "workload.consumer-lag";
 pub(super) const ISOLATION: &str = "workload.isolation";
@@ -159,6 +161,9 @@ impl Http {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Queue {
     pub(super) storage: Storage,
+    /// The replicas of a topic or stream, and those that must confirm, if the scenario declares them.
+    pub(super) copies: Option<usize>,
+    pub(super) in_sync: Option<usize>,
     pub(super) retention: Retention,
     pub(super) acknowledges_on_receipt: bool,
     pub(super) lag: Duration,
@@ -200,8 +205,11 @@ impl Queue {
         let acknowledges_on_receipt = deployment.setting(ACKNOWLEDGE) == "on-receipt";
         let removing = [Retention::Interest, Retention::Workqueue];
         let retention = removing.into_iter().find(|it| it.word() == deployment.setting(RETENTION));
+        let declared = |name| usize::try_from(deployment.number(name)).ok().filter(|count| *count > 0);
         Self {
             storage,
+            copies: declared(COPIES),
+            in_sync: declared(IN_SYNC),
             retention: retention.unwrap_or(Retention::Limits),
             acknowledges_on_receipt,
             lag: deployment.duration(CONSUMER_LAG),

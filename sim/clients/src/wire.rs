@@ -3,11 +3,12 @@
 use super::settings::Endpoint;
 use bytes::Bytes;
 use decode::{ResponseReader, Undecodable};
+use rustls::ClientConnection;
 use sim::net::TcpStream;
 use std::future::Future;
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Read, Write};
 use std::pin::pin;
-use std::task::{Context, Waker};
+use std::task::{Context, Poll, Waker};
 
 /// Maximum length of an answer.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
@@ -17,15 +18,66 @@ const ANSWER_BYTES_MAX: usize = 64 << 20;
 pub(super) struct Wire {
     /// `None` once it is closed.
     stream: Option<TcpStream>,
+    tls: Option<Box<ClientConnection>>,
     received: Vec<u8>,
 }
 
 impl Wire {
+    /// Connects, with TLS if the clients' [access](crate::access) has it.
     pub(super) async fn connect(endpoint: &Endpoint) -> io::Result<Self> {
+        let mut wire = Self::connect_plainly(endpoint).await?;
+        wire.secure().await?;
+        Ok(wire)
+    }
+
+    pub(super) async fn connect_plainly(endpoint: &Endpoint) -> io::Result<Self> {
         let stream = TcpStream::connect(&endpoint.node, endpoint.port).await.map_err(|error| {
             io::Error::new(error.kind(), format!("{}:{}: {error}", endpoint.node, endpoint.port))
         })?;
-        Ok(Self { stream: Some(stream), received: Vec::new() })
+        Ok(Self { stream: Some(stream), tls: None, received: Vec::new() })
+    }
+
+    /// Makes the handshake of TLS, if clients use that and it isn't made yet.
+    pub(super) async fn secure(&mut self) -> io::Result<()> {
+        let Some(config) = crate::access::get().tls.filter(|_| self.tls.is_none()) else { return Ok(()) };
+        let name = std::net::IpAddr::from([0; 4]).into();
+        let mut tls = Box::new(ClientConnection::new(config, name).map_err(io::Error::other)?);
+        tls.set_buffer_limit(None);
+        self.tls = Some(tls);
+        self.flush().await?;
+        while self.tls.as_ref().is_some_and(|tls| tls.is_handshaking()) {
+            self.more().await?;
+        }
+        Ok(())
+    }
+
+    /// Sends what TLS has ready.
+    async fn flush(&mut self) -> io::Result<()> {
+        let mut bytes = Vec::new();
+        while let Some(tls) = self.tls.as_mut().filter(|tls| tls.wants_write()) {
+            tls.write_tls(&mut bytes)?;
+        }
+        if bytes.is_empty() { Ok(()) } else { self.stream()?.send(bytes.into()).await }
+    }
+
+    /// Adds `bytes` of the connection to the received ones, and returns whether the server may send more.
+    fn receive(&mut self, mut bytes: &[u8]) -> io::Result<bool> {
+        let Some(tls) = &mut self.tls else {
+            self.received.extend_from_slice(bytes);
+            return Ok(true);
+        };
+        while !bytes.is_empty() {
+            tls.read_tls(&mut bytes)?;
+            let state =
+                tls.process_new_packets().map_err(|error| io::Error::other(format!("TLS: {error}")))?;
+            let known = self.received.len();
+            self.received.resize(known + state.plaintext_bytes_to_read(), 0);
+            tls.reader().read_exact(&mut self.received[known..])?;
+            if state.peer_has_closed() {
+                return Ok(false);
+            }
+        }
+        Ok(true)
     }
 
     pub(super) fn close(&mut self) {
@@ -37,7 +89,9 @@ impl Wire {
     }
 
     pub(super) async fn send(&mut self, bytes: impl Into<Bytes>) -> io::Result<()> {
-        self.stream()?.send(bytes.into()).await
+        let Some(tls) = &mut self.tls else { return self.stream()?.send(bytes.into()).await };
+        tls.writer().write_all(&bytes.into())?;
+        self.flush().await
     }
 
     /// The next line, without its end.
@@ -87,7 +141,7 @@ impl Wire {
 
     /// The next bytes, however many.
     pub(super) async fn some(&mut self) -> io::Result<Vec<u8>> {
-        if self.received.is_empty() {
+        while self.received.is_empty() {
             self.more().await?;
         }
         Ok(std::mem::take(&mut self.received))
@@ -113,9 +167,17 @@ impl Wire {
 
     /// Whether nothing has arrived since the last answer, not even the end, so that it can be reused.
     pub(super) fn is_idle(&mut self) -> bool {
-        let Some(stream) = &mut self.stream else { return false };
-        let next = pin!(stream.receive());
-        self.received.is_empty() && next.poll(&mut Context::from_waker(Waker::noop())).is_pending()
+        while let Some(stream) = self.stream.as_mut().filter(|_| self.received.is_empty()) {
+            let next = pin!(stream.receive()).poll(&mut Context::from_waker(Waker::noop()));
+            match next {
+                Poll::Pending => return true,
+                // It may be only a ticket for the next session.
+                Poll::Ready(Ok(Some(bytes)))
+                    if self.tls.is_some() && self.receive(&bytes).is_ok_and(|is_open| is_open) => {}
+                Poll::Ready(_) => return false,
+            }
+        }
+        false
     }
 
     async fn more(&mut self) -> io::Result<()> {
@@ -123,13 +185,13 @@ impl Wire {
             return Err(too_long());
         }
         match self.stream()?.receive().await? {
-            Some(bytes) => self.received.extend_from_slice(&bytes),
+            Some(bytes) => _ = self.receive(&bytes)?,
             None => {
                 let why = "the connection was closed without an answer; does the program listen on 127.0.0.1 alone?";
                 return Err(io::Error::new(ErrorKind::UnexpectedEof, why));
             }
         }
-        Ok(())
+        self.flush().await
     }
 
     fn take(&mut self, count: usize) -> Vec<u8> {

@@ -6,6 +6,8 @@
 
 mod answers;
 mod authority;
+pub mod certificates;
+pub mod client;
 mod examples;
 mod http;
 mod relay;

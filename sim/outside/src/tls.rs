@@ -15,15 +15,18 @@ use std::sync::Arc;
 
 const SCHEME: SignatureScheme = SignatureScheme::ECDSA_NISTP256_SHA256;
 
-/// The server's end of a new connection.
-pub(crate) fn accept() -> io::Result<Box<ServerConnection>> {
-    let provider = CryptoProvider {
+/// Cryptography that draws only from the seed.
+pub(crate) fn provider() -> Arc<CryptoProvider> {
+    Arc::new(CryptoProvider {
         kx_groups: vec![&X25519, &P256],
         secure_random: &Seeded,
         ..rustls::crypto::ring::default_provider()
-    };
-    let builder =
-        ServerConfig::builder_with_provider(Arc::new(provider)).with_safe_default_protocol_versions();
+    })
+}
+
+/// The server's end of a new connection.
+pub(crate) fn accept() -> io::Result<Box<ServerConnection>> {
+    let builder = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     let mut config =
         builder.map_err(io::Error::other)?.with_no_client_auth().with_cert_resolver(Arc::new(AnyName));
     config.session_storage = Arc::new(NoServerSessionStorage {});

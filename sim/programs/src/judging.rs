@@ -1,6 +1,6 @@
 //! The one way into the judge of applications. A lean build has `lean/judging.rs` in its place.
 
-pub(crate) use judge::flows::{follow, learn_flows};
+pub(crate) use judge::flows::{follow, has_flows, learn_flows};
 pub(crate) use judge::poison::beside_clients as poison;
 pub(crate) use judge::programs::{hear, launch, may_surge, stop};
 pub(crate) use judge::{change, client, learning};

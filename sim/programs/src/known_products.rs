@@ -8,11 +8,14 @@ mod durable;
 mod instance;
 mod jars;
 pub(crate) mod limits;
+mod security;
+mod sentinel;
 
 pub(crate) use clustering::{Clustering, Launch, Seat};
 pub use durable::Durable;
 pub(crate) use instance::encoded;
 pub use instance::{Config, Instance, Login};
+pub(crate) use security::Security;
 
 use sim::description::{self, products as rows};
 use sim::text::quoted;
@@ -200,6 +203,8 @@ pub struct Product {
     pub fallback: fn(&Config) -> Option<Fallback>,
     /// How hogwash's own clients log in; `None` if they can't use it.
     login: fn(&Config) -> Option<Login>,
+    /// What else a configuration asks of them.
+    security: fn(&Config) -> Security,
     /// Whether a configuration keeps nothing on disk on purpose.
     is_cache: fn(&Config) -> bool,
     /// Whether a configuration watches other instances, and promotes a replica when the primary fails.
@@ -259,6 +264,7 @@ impl Product {
             can_run_check: |_| true,
             fallback: |_| None,
             login: |_| None,
+            security: |_| Security::default(),
             is_cache: |_| false,
             manages_failover: |_| false,
             passwords: None,
@@ -285,7 +291,8 @@ impl Product {
 
     /// The product of the image `reference`, such as `postgres:15-alpine` or `docker.io/bitnami/redis`.
     pub fn find(reference: &str) -> Option<&'static Self> {
-        Self::all().find(|product| product.row.is_in(reference))
+        let is_sentinel = description::Product::of_image(reference).is_some_and(|row| row.mode.is_some());
+        Self::all().find(|product| product.row.is_in(reference)).or(is_sentinel.then(sentinel::product))
     }
 
     /// The product in the image of a role, where `key` returns the value of one of its keys.

@@ -4,6 +4,8 @@
 #![cfg_attr(all(hogwash_lean, not(live)), expect(dead_code, reason = "only the judge rehearses changes"))]
 
 #[cfg(not(live))]
+mod access;
+#[cfg(not(live))]
 mod changes;
 #[cfg(not(live))]
 mod command;
@@ -71,6 +73,9 @@ pub use command::words;
 pub use linux::{End, Line, Program, Refusal, check, run, signal_number, supported, supports_images};
 #[cfg(not(live))]
 pub use linux::{FileSystem, inspect, stacks};
+#[cfg(not(live))]
+#[doc(hidden)]
+pub use outside::certificates;
 #[cfg(not(live))]
 pub use probe::LIVENESS;
 #[cfg(not(live))]

@@ -152,6 +152,7 @@ impl<S: Stack> Stack for Hosting<S> {
         self.own.check(deployment)?;
         kube::setup(deployment)?;
         judging::check(&self.own, deployment)?;
+        crate::access::check(deployment)?;
         crate::poison::check(&self.own, deployment)?;
         for node in &deployment.nodes {
             self.keys(deployment, node).check(self.sources.as_deref())?;
@@ -260,13 +261,10 @@ impl<S: Stack> Stack for Hosting<S> {
             return rehearsing;
         }
         if client.deployment.workload().work == sim::description::Work::Flows {
-            let ready = |deployment: Arc<Deployment>| -> Task {
-                Box::pin(async move { life::all_ready(&deployment).await })
-            };
             let deployment = client.deployment.clone();
             return Box::pin(async move {
-                crate::turns::attend(&client, || ready(deployment.clone()));
-                judging::follow(client, ready(deployment)).await;
+                crate::turns::attend(&client, judging::has_flows);
+                judging::follow(client, Box::pin(async move { life::all_ready(&deployment).await })).await;
             });
         }
         if lessons::has_users(&client.deployment) {
@@ -276,6 +274,7 @@ impl<S: Stack> Stack for Hosting<S> {
             let ready: Task = Box::pin(async move { life::all_ready(&deployment).await });
             return judging::client(client, lesson, ready, shell);
         }
+        crate::access::install(&client.deployment);
         if client.index == 0 {
             let nodes =
                 client.deployment.nodes.iter().filter(|node| self.keys(&client.deployment, node).syncs());
@@ -284,7 +283,7 @@ impl<S: Stack> Stack for Hosting<S> {
         Box::pin(async move {
             crate::formation::await_clusters(&client.deployment, client.index == 0).await;
             life::all_ready(&client.deployment).await;
-            crate::turns::attend(&client, || Box::pin(async {}));
+            crate::turns::attend(&client, || true);
             let deployment = client.deployment.clone();
             let prepared = deployment.prepared::<Preparation>().filter(|_| client.index == 0);
             let poison = poison.or_else(|| judging::poison(deployment.clone()));

@@ -8,7 +8,7 @@ use sim::fault::{self, Fault, turns};
 use sim::history::{Fact, NodeIndex};
 use sim::net::TcpStream;
 use sim::plan::NodePlan;
-use sim::stack::{Client, Deployment, RUN, Task};
+use sim::stack::{Client, Deployment, RUN};
 use sim::time::{Instant, sleep, timeout};
 use sim::{control, node};
 use std::cell::RefCell;
@@ -35,14 +35,16 @@ pub(crate) fn is_taken(number: u32) -> bool {
     TAKEN.with_borrow(|taken| taken.contains(&number))
 }
 
-/// Starts the operator beside the first `client`, if the plan has steps. It begins once the system is `ready`.
-pub(crate) fn attend(client: &Client, ready: impl FnOnce() -> Task) {
+/// Starts the operator beside the first `client`, if the plan has steps. It begins once the system `is_ready`.
+pub(crate) fn attend(client: &Client, is_ready: fn() -> bool) {
     let has_steps =
         client.deployment.plan().is_some_and(|plan| plan.faults.iter().any(|it| turns::of(it).is_some()));
     if client.index == 0 && has_steps && TAKEN.with_borrow(BTreeSet::is_empty) {
-        let (deployment, ready) = (client.deployment.clone(), ready());
+        let deployment = client.deployment.clone();
         sim::task::spawn(async move {
-            ready.await;
+            while !is_ready() {
+                sleep(POLL).await;
+            }
             operate(deployment).await;
         });
     }

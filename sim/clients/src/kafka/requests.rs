@@ -1,6 +1,8 @@
 //! The requests of Kafka's protocol, each in one version that brokers have from 2.4 on: <https://kafka.apache.org/protocol>.
 //! All are about one partition of the clients' topic.
 
+mod sasl;
+
 use super::records;
 use crate::binary::{Reader, Writer};
 use crate::settings::Endpoint;
@@ -137,6 +139,7 @@ impl Link {
             reader.list(|reader| Ok((reader.i16()?, (reader.i16()?, reader.i16()?))))
         });
         link.versions = versions.await?.into_iter().collect();
+        link.log_in().await?;
         Ok(link)
     }
 

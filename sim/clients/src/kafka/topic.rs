@@ -113,11 +113,14 @@ impl Connection {
 
     /// The topic's number of replicas, and its own [`IN_SYNC`] if it needs one. What the brokers don't set is chosen, and named.
     async fn replication(&mut self, brokers: usize) -> Result<(usize, Option<usize>), Trouble> {
+        let declared = self.settings.queue;
         let (id, broker) = (self.metadata().await?.controller, self.controller().await?);
         let link = self.link(&broker).await?;
         // A broker may refuse to tell its settings.
-        let factor = link.setting(id, FACTOR).await?.ok().flatten();
-        let in_sync = link.setting(id, IN_SYNC).await?.ok().flatten();
+        let factor = declared.copies.or(link.setting(id, FACTOR).await?.ok().flatten());
+        // A topic that is declared without a quorum gets Kafka's default.
+        let usual = link.setting(id, IN_SYNC).await?.ok().flatten().or(declared.copies.map(|_| 1));
+        let in_sync = declared.in_sync.or(usual);
         let choose = |name: &str, count: usize| {
             if count > 1 {
                 let why = format!("the brokers name none, and hogwash's topic has {count}");
@@ -129,7 +132,10 @@ impl Connection {
         TOPIC.with_borrow_mut(|topic| topic.confirms_alone = replicas > 1 && in_sync == Some(1));
         Ok(match self.settings.has_option("min-isr-1") {
             true => (replicas, Some(1)),
-            false => (replicas, in_sync.is_none().then(|| choose(IN_SYNC, replicas / 2 + 1))),
+            false => (
+                replicas,
+                declared.in_sync.or_else(|| in_sync.is_none().then(|| choose(IN_SYNC, replicas / 2 + 1))),
+            ),
         })
     }
 

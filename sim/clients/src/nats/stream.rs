@@ -77,7 +77,9 @@ impl Connection {
     }
 
     pub(super) fn replicas(&self) -> usize {
-        if self.settings.queue.storage == Storage::Replicated {
+        if let Some(copies) = self.settings.queue.copies {
+            copies
+        } else if self.settings.queue.storage == Storage::Replicated {
             self.settings.targets.len().min(REPLICAS_MOST)
         } else {
             1

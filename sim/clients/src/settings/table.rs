@@ -196,6 +196,35 @@ pub const SETTINGS: &[Setting] = &[
     ),
     text("workload.user", "postgres", "the user of a database or broker, or the access key of S3"),
     text("workload.password", "", "the user's password"),
+    Setting::choice(
+        crate::access::TLS,
+        "whether clients use TLS; `auto`: if the configuration of a known product asks for it. They trust any server",
+        &["auto", "true", "false"],
+    ),
+    text(
+        crate::access::CERTIFICATE,
+        "",
+        "the PEM files with the clients' certificate and key, as the first target sees them; empty: the server's own, or one beside that",
+    ),
+    Setting::choice(
+        crate::access::SASL,
+        "with `kafka`: the mechanism with which `user` logs in; `auto`: as the listener's configuration says",
+        &["auto", "plain", "scram-sha-256", "scram-sha-512"],
+    ),
+    number(
+        super::COPIES,
+        "0",
+        0,
+        100,
+        "with `kafka` or `nats`: the replicas of the topic or stream; 0: as the brokers or `storage` say",
+    ),
+    number(
+        super::IN_SYNC,
+        "0",
+        0,
+        100,
+        "with `kafka`: the topic's `min.insync.replicas`; 0: as the brokers say",
+    ),
     text("workload.database", "postgres", "the database's name"),
     text(BUCKET, "hogwash", "with `s3`: the bucket, which is made if it is missing"),
     Setting::choice(

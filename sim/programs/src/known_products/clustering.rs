@@ -108,6 +108,13 @@ impl Launch {
         }
     }
 
+    /// Says that these `variables` have no effect, since they are for another vendor's image.
+    pub(super) fn note_ignored<'a>(&mut self, variables: impl Iterator<Item = &'a String>) {
+        let names = Vec::from_iter(variables.map(String::as_str)).join(" and ");
+        self.added
+            .extend((!names.is_empty()).then(|| format!("nothing for {names}, which this image ignores")));
+    }
+
     /// Adds a flag to the command, with its `value` unless that is empty.
     pub(super) fn add_flag(&mut self, flag: &str, value: &str) {
         self.words.extend([flag, value].into_iter().filter(|word| !word.is_empty()).map(str::to_owned));

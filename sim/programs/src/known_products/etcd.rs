@@ -1,18 +1,18 @@
 //! etcd.
 
-use super::clustering::is_yes;
 use super::limits::Effect;
-use super::{Clustering, Config, Kind, Launch, Login, Product, Protocol, Seat};
+use super::{Clustering, Config, Kind, Launch, Product, Protocol, Seat, Security};
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/bin/etcd",
     package: "etcd-server",
     port: 2379,
-    configured_port: |config| plain_url(config)?.rsplit(':').next()?.trim_end_matches('/').parse().ok(),
+    configured_port: |config| client_url(config)?.rsplit(':').next()?.trim_end_matches('/').parse().ok(),
     data_folders: &["/etcd-data", "/var/lib/etcd", "/bitnami/etcd", "/data"],
     // The host may lack `etcdctl`.
     can_run_check: |check| !check.contains("etcd"),
     version: &["etcd", "--version"],
+    security,
     clustering: Some(&CLUSTERING),
     is_only_in_clusters: true,
     ..Product::new(&super::rows::etcd::ROW, Kind::Store, Protocol::Own("etcd"), "")
@@ -21,7 +21,6 @@ pub(super) const PRODUCT: Product = Product {
 const CLUSTERING: Clustering = Clustering {
     scripts: &["/etcd/run.sh"],
     launch,
-    client,
     limits: &[
         "snapshot-count=20",
         "snapshot-catchup-entries=5",
@@ -55,26 +54,40 @@ fn option(config: &Config, name: &str) -> Option<String> {
     flag.or_else(|| config.variable(&variable(name)).map(str::to_owned))
 }
 
-/// The URL without TLS at which clients of other hosts reach it.
-fn plain_url(config: &Config) -> Option<String> {
-    let is_local = |url: &&str| url.contains("//localhost") || url.contains("//127.");
+/// The URL at which clients of other hosts reach it, at best one without TLS.
+fn client_url(config: &Config) -> Option<String> {
+    let rank = |url: &&str| (url.contains("//localhost") || url.contains("//127."), url.starts_with("https"));
     let urls = option(config, "listen-client-urls")?;
-    urls.split(',')
-        .map(str::trim)
-        .filter(|url| url.starts_with("http://"))
-        .min_by_key(is_local)
-        .map(str::to_owned)
+    urls.split(',').map(str::trim).filter(|url| url.starts_with("http")).min_by_key(rank).map(str::to_owned)
 }
 
-fn client(config: &Config) -> Result<Option<Login>, String> {
-    if option(config, "listen-client-urls").is_some() && plain_url(config).is_none() {
-        return Err("it takes only connections with TLS".to_owned());
+/// The password of `root`, with which Bitnami's image turns logins on.
+fn root_password(config: &Config) -> Option<String> {
+    config.secret(&["ETCD_ROOT_PASSWORD"]).filter(|_| config.is_bitnami())
+}
+
+fn security(config: &Config) -> Security {
+    // A file has the same options in two sections.
+    let of_file = |name: &str| {
+        let text = config.read(&file(config)?)?;
+        let mut section =
+            text.lines().skip_while(|line| !line.starts_with("client-transport-security")).skip(1);
+        let line = section
+            .find(|line| line.trim_start().starts_with(name) || line.starts_with(char::is_alphabetic))?;
+        Some(line.trim().strip_prefix(name)?.strip_prefix(':')?.trim().replace(['"', '\''], ""))
+    };
+    let value = |name: &str| option(config, name).or_else(|| of_file(name)).filter(|value| !value.is_empty());
+    let own = ["cert-file", "key-file", "trusted-ca-file"];
+    let names = own.map(str::to_owned).into_iter().chain(own.map(|name| format!("peer-{name}")));
+    Security {
+        is_tls: client_url(config).is_some_and(|url| url.starts_with("https")),
+        // etcd asks for one as soon as it knows an authority.
+        needs_certificate: value("trusted-ca-file").is_some(),
+        files: names.filter_map(|name| value(&name)).collect(),
+        user: "root".to_owned(),
+        password: root_password(config).unwrap_or_default(),
+        ..Security::default()
     }
-    let is_open = config.variable("ALLOW_NONE_AUTHENTICATION").is_some_and(is_yes);
-    if config.is_bitnami() && !is_open && config.secret(&["ETCD_ROOT_PASSWORD"]).is_some() {
-        return Err("it asks for a login".to_owned());
-    }
-    Ok(Some(Login::default()))
 }
 
 fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {
@@ -96,6 +109,9 @@ fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {
             ("initial-cluster", seat.list(|_, host| format!("{host}=http://{host}:2380"))),
         ]);
     }
+    launch.added.extend(
+        root_password(config).map(|_| "no login of `root`, which the image's script turns on".to_owned()),
+    );
     defaults.extend(config.is_bitnami().then(|| ("data-dir", "/bitnami/etcd/data".to_owned())));
     for (name, value) in
         defaults.iter().filter(|(name, _)| file(config).is_none() && option(config, name).is_none())

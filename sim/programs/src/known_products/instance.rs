@@ -1,7 +1,7 @@
 //! A product as one service configures it.
 
 use super::{Kind, Product, Protocol, file_name};
-use crate::command::{volumes, words};
+use crate::command::{Target, volumes, words};
 use crate::keys::{DIGEST, ENTRYPOINT};
 use images::Image;
 use sim::stack::{IMAGE, RUN, is_image_path};
@@ -51,6 +51,13 @@ impl Config {
             volumes: volumes(key("volumes")),
             texts: assignments("texts"),
         }
+    }
+
+    /// The same on the node `target`.
+    pub(crate) fn on(mut self, target: &Target<'_>) -> Self {
+        let texts = self.environment.values_mut().chain(self.texts.values_mut());
+        texts.chain(&mut self.command).for_each(|text| *text = target.fill(text));
+        self
     }
 
     /// Whether its image is one of Bitnami's, which have their own variables and folders.
@@ -152,6 +159,18 @@ impl Config {
     pub(super) fn secret(&self, names: &[&str]) -> Option<String> {
         let of_file = |name| Some(self.read(self.variable(&format!("{name}_FILE"))?)?.trim_end().to_owned());
         names.iter().find_map(|name| self.variable(name).map(str::to_owned).or_else(|| of_file(name)))
+    }
+
+    /// Where the host has the container's file `path`.
+    pub(super) fn host_file(&self, path: &str) -> Option<PathBuf> {
+        let whole = Path::new("/").join(&self.folder).join(path);
+        let of_volume = |(source, target): &(PathBuf, String)| {
+            Some(
+                source.components().chain(whole.strip_prefix(target).ok()?.components()).collect::<PathBuf>(),
+            )
+        };
+        let own = self.volumes.iter().rev().filter_map(of_volume).find(|file| file.is_file());
+        own.or_else(|| self.image.as_ref()?.file(whole.to_str()?))
     }
 
     /// The text of the container's file `path`.

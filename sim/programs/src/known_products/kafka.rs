@@ -1,15 +1,18 @@
 //! Kafka, as Apache's image, Confluent's, Bitnami's and wurstmeister's configure it.
 
+mod vendors;
+
 use super::clustering::{lines, properties};
 use super::jars::Jars;
 use super::limits::{Effect, numbers};
-use super::{Clustering, Config, Kind, Launch, Login, Product, Protocol, Seat};
+use super::{Clustering, Config, Kind, Launch, Login, Product, Protocol, Seat, Security};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 pub(super) const PRODUCT: Product = Product {
     port: 9092,
     configured_port,
+    security,
     data_folders: &[
         "/var/lib/kafka",
         "/bitnami/kafka",
@@ -64,8 +67,6 @@ const FILES: [&str; 5] = [
     "/opt/kafka/config/server.properties",
     "/etc/kafka/server.properties",
 ];
-/// The starts of names that are for the image's scripts, and no settings.
-const OF_SCRIPTS: &str = "home version opts heap. log4j. tools. jmx. jvm. gc. create.topics cluster.id kraft. enable.kraft initial.controllers";
 /// The ID of a cluster that names none: `hogwash-cluster!` in Base64.
 const CLUSTER_ID: &str = "aG9nd2FzaC1jbHVzdGVyIQ";
 
@@ -94,17 +95,8 @@ fn settings(config: &Config) -> Settings {
     // The samples in an image don't count.
     let own = Config { image: None, ..config.clone() };
     let mut settings = properties(&named.chain(FILES).find_map(|path| own.read(path)).unwrap_or_default());
-    for prefix in ["KAFKA_", "KAFKA_CFG_"] {
-        for (variable, value) in config.environment.iter().filter(|(_, value)| !value.is_empty()) {
-            let Some(name) = variable.strip_prefix(prefix).filter(|name| !name.starts_with("CFG_")) else {
-                continue;
-            };
-            let name = name.to_ascii_lowercase().replace('_', ".").replace("...", "-").replace("..", "_");
-            if !OF_SCRIPTS.split(' ').any(|start| name.starts_with(start)) {
-                settings.insert(name, value.clone());
-            }
-        }
-    }
+    settings.extend(vendors::variables(config));
+    vendors::complete(config, &mut settings);
     let overrides = words.windows(2).filter(|pair| pair[0] == "--override").map(|pair| pair[1].as_str());
     settings.extend(properties(&Vec::from_iter(overrides).join("\n")));
     settings
@@ -134,14 +126,22 @@ fn listeners<'a>(settings: &'a Settings, key: &str) -> Vec<Listener<'a>> {
     settings.get(key).into_iter().flat_map(|list| list.split(',')).filter_map(listener).collect()
 }
 
-/// The listener for clients: one without TLS and login, at best with a host that they reach. It has the port that it opens.
+fn list<'a>(settings: &'a Settings, key: &str) -> impl Iterator<Item = &'a str> {
+    settings.get(key).map_or("", String::as_str).split(',').map(str::trim)
+}
+
+/// That of the listener with this `name`, such as `SASL_SSL`.
+fn protocol<'a>(settings: &'a Settings, name: &'a str) -> &'a str {
+    let mut pairs = list(settings, "listener.security.protocol.map");
+    pairs.find_map(|pair| pair.strip_prefix(name)?.strip_prefix(':')).unwrap_or(name).trim()
+}
+
+fn is_for_controllers(settings: &Settings, name: &str) -> bool {
+    list(settings, "controller.listener.names").any(|other| other == name)
+}
+
+/// The listener for clients: at best one without TLS and login, and with a host that they reach. It has the port that it opens.
 fn for_clients(settings: &Settings) -> Option<Listener<'_>> {
-    let list = |key: &str| settings.get(key).map_or("", String::as_str).split(',').map(str::trim);
-    let is_plain = |name: &str| {
-        let mapped = list("listener.security.protocol.map")
-            .find_map(|pair| pair.strip_prefix(name)?.strip_prefix(':'));
-        mapped.unwrap_or(name) == "PLAINTEXT" && !list("controller.listener.names").any(|other| other == name)
-    };
     let (opened, advertised) =
         (listeners(settings, "listeners"), listeners(settings, "advertised.listeners"));
     if opened.is_empty() && advertised.is_empty() {
@@ -149,8 +149,9 @@ fn for_clients(settings: &Settings) -> Option<Listener<'_>> {
     }
     let unadvertised =
         opened.iter().filter(|_| advertised.is_empty()).map(|one| Listener { host: "", ..*one });
-    let plain = advertised.iter().copied().chain(unadvertised).filter(|one| is_plain(one.name));
-    let best = plain.min_by_key(|one| !one.is_reachable())?;
+    let all =
+        advertised.iter().copied().chain(unadvertised).filter(|one| !is_for_controllers(settings, one.name));
+    let best = all.min_by_key(|one| (protocol(settings, one.name) != "PLAINTEXT", !one.is_reachable()))?;
     Some(Listener {
         port: opened.iter().find(|one| one.name == best.name).map_or(best.port, |one| one.port),
         ..best
@@ -171,12 +172,66 @@ fn client(config: &Config) -> Result<Option<Login>, String> {
     let settings = settings(config);
     match for_clients(&settings) {
         _ if !has_role(&settings, "broker") => Ok(None),
-        None => Err("all its listeners ask for TLS or SASL: add one with PLAINTEXT".to_owned()),
+        None => Err("all its listeners are for controllers".to_owned()),
         Some(one) if !one.is_reachable() && config.image.is_some() => {
             Err(format!("it advertises only `{}`: add a listener with the name of its service", one.host))
         }
         Some(_) => Ok(Some(Login::default())),
     }
+}
+
+fn security(config: &Config) -> Security {
+    let settings = settings(config);
+    let Some(listener) = for_clients(&settings) else { return Security::default() };
+    let (protocol, own) = (protocol(&settings, listener.name), listener.name.to_ascii_lowercase());
+    let value =
+        |key: &str| settings.get(&format!("listener.name.{own}.{key}")).or(settings.get(key)).cloned();
+    let options = config.variable("KAFKA_OPTS").and_then(crate::words).unwrap_or_default();
+    let jaas = options
+        .iter()
+        .find_map(|word| Some(word.strip_prefix("-Djava.security.auth.login.config=")?.to_owned()));
+    let stores = ["ssl.keystore.location", "ssl.truststore.location"].into_iter().filter_map(value);
+    let store_password = value("ssl.keystore.password").unwrap_or_default();
+    let key_password = value("ssl.key.password").unwrap_or(store_password.clone());
+    let keystore = value("ssl.keystore.location")
+        .filter(|_| value("ssl.keystore.type").is_none_or(|kind| kind != "PEM"));
+    let mut security = Security {
+        is_tls: protocol.ends_with("SSL"),
+        // With SASL, only the listener's own setting asks for one.
+        needs_certificate: match protocol {
+            "SSL" => value("ssl.client.auth"),
+            _ => settings.get(&format!("listener.name.{own}.ssl.client.auth")).cloned(),
+        }
+        .is_some_and(|mode| mode == "required"),
+        files: vendors::files(config, &settings).into_iter().chain(stores).chain(jaas.clone()).collect(),
+        keystore: keystore.map(|path| [path, store_password, key_password]),
+        ..Security::default()
+    };
+    if protocol.starts_with("SASL") {
+        let enabled = value("sasl.enabled.mechanisms").unwrap_or_else(|| "GSSAPI".to_owned());
+        let known =
+            ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"].into_iter().find(|name| enabled.contains(name));
+        security.mechanism = known.map_or(enabled, str::to_owned);
+        let of_listener = value(&format!("{}.sasl.jaas.config", security.mechanism.to_ascii_lowercase()));
+        let text = of_listener.or_else(|| config.read(&jaas?)).unwrap_or_default();
+        (security.user, security.password) =
+            user(&text).or_else(|| vendors::client(config)).unwrap_or_default();
+    }
+    security
+}
+
+/// A login in the `text` of a broker's JAAS configuration. Its own is best, since that has all rights.
+fn user(text: &str) -> Option<(String, String)> {
+    let own = text.split('}').find(|section| section.contains("KafkaServer")).unwrap_or(text);
+    let words = crate::words(&own.replace(';', " ").replace(" =", "=").replace("= ", "="))?;
+    let pairs = Vec::from_iter(words.iter().filter_map(|word| word.split_once('=')));
+    let value = |name: &str| pairs.iter().find(|(own, _)| *own == name).map(|(_, value)| *value);
+    let listed = Vec::from_iter(
+        pairs.iter().filter_map(|(name, password)| Some((name.strip_prefix("user_")?, *password))),
+    );
+    let own =
+        value("username").zip(value("password")).filter(|own| listed.is_empty() || listed.contains(own));
+    own.or(listed.first().copied()).map(|(user, password)| (user.to_owned(), password.to_owned()))
 }
 
 fn limit(config: &Config, name: &str, _: &str, _: Option<[u32; 3]>) -> Effect {
@@ -190,6 +245,7 @@ fn limit(config: &Config, name: &str, _: &str, _: Option<[u32; 3]>) -> Effect {
 
 fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {
     let (jars, mut settings, mut launch) = (JARS.find(config)?, settings(config), Launch::default());
+    launch.note_ignored(vendors::ignored(config));
     let has_zookeeper = settings.contains_key("zookeeper.connect") && !settings.contains_key("process.roles");
     // Confluent's 8 is Apache's 4.
     if has_zookeeper && numbers(&jars.version).is_some_and(|[major, ..]| matches!(major, 4 | 8..)) {
@@ -281,5 +337,5 @@ fn format_options(config: &Config, settings: &Settings) -> String {
         None if is_alone => "--standalone".to_owned(),
         None => "--no-initial-controllers".to_owned(),
     };
-    format!("--cluster-id={} {quorum}", id.unwrap_or(CLUSTER_ID))
+    format!("--cluster-id={} {quorum}{}", id.unwrap_or(CLUSTER_ID), vendors::scram_users(config, settings))
 }

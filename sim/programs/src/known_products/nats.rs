@@ -1,7 +1,7 @@
 //! NATS, with JetStream.
 
 use super::clustering::{Cure, is_yes};
-use super::{Clustering, Config, Durable, Kind, Launch, Login, Product, Protocol, Seat};
+use super::{Clustering, Config, Durable, Kind, Launch, Login, Product, Protocol, Seat, Security};
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/sbin/nats-server",
@@ -21,6 +21,7 @@ pub(super) const PRODUCT: Product = Product {
         durable,
         ..Clustering::PLAIN
     }),
+    security,
     is_only_in_clusters: true,
     ..Product::new(&super::rows::nats::ROW, Kind::Broker, Protocol::Own("nats"), "")
 };
@@ -47,46 +48,99 @@ fn file(config: &Config) -> Option<String> {
     config.read(&flag(config, &["config", "c"]).or(config.command.is_empty().then(|| SHIPPED[2].to_owned()))?)
 }
 
-/// The value of `key` in the configuration file, at the top or else within the block `within`.
-fn setting(config: &Config, within: &str, key: &str) -> Option<String> {
-    let text = file(config)?;
+/// All values of the configuration file in their order, each after the names of its blocks and its key, with dots between them.
+fn settings(config: &Config) -> Vec<(String, String)> {
+    let text = file(config).unwrap_or_default();
     let lines = text.lines().filter(|line| !line.trim_start().starts_with(['#', '/']));
-    let text = Vec::from_iter(lines).join("\n").replace('{', " { ").replace('}', " } ");
-    let words = Vec::from_iter(
-        text.split(|sign: char| sign.is_whitespace() || ",=".contains(sign))
-            .filter(|word| !matches!(*word, "" | ":")),
-    );
-    let mut blocks = Vec::new();
+    let mut text = Vec::from_iter(lines).join("\n");
+    for sign in ["{", "}", "[", "]"] {
+        text = text.replace(sign, &format!(" {sign} "));
+    }
+    let is_apart = |sign: char| sign.is_whitespace() || ",=".contains(sign);
+    let words = Vec::from_iter(text.split(is_apart).filter(|word| !matches!(*word, "" | ":")));
+    let bare = |word: &str| word.trim_matches(['"', '\'', ':']).to_owned();
+    let (mut blocks, mut all) = (Vec::new(), Vec::new());
     for (at, word) in words.iter().enumerate() {
         let (name, rest) = word.split_once(':').unwrap_or((word, ""));
         match *word {
-            "{" => blocks.push(words[at.saturating_sub(1)].trim_end_matches(':')),
-            "}" => _ = blocks.pop(),
-            _ if name == key && blocks.join(".") == within => {
-                let value = if rest.is_empty() { words.get(at + 1)? } else { rest }.trim_matches(['"', '\'']);
-                return Some(
-                    value
-                        .strip_prefix('$')
-                        .and_then(|name| config.variable(name))
-                        .unwrap_or(value)
-                        .to_owned(),
-                );
+            "{" | "[" => {
+                blocks.push(words[..at].last().filter(|it| !"{}[]".contains(**it)).map(|it| bare(it)))
             }
-            _ => {}
+            "}" | "]" => _ = blocks.pop(),
+            _ => {
+                let value = bare(if rest.is_empty() { words.get(at + 1).unwrap_or(&"") } else { rest });
+                let variable = value.strip_prefix('$').and_then(|name| config.variable(name));
+                let path = Vec::from_iter(blocks.iter().flatten().cloned().chain([bare(name)])).join(".");
+                all.push((path, variable.map_or(value.clone(), str::to_owned)));
+            }
         }
     }
-    None
+    all
+}
+
+/// The first value at `path`, such as `tls.verify`.
+fn setting(config: &Config, path: &str) -> Option<String> {
+    settings(config).into_iter().find(|(own, _)| own == path).map(|(_, value)| value)
+}
+
+/// The first user whose password is written out, and who isn't one of the system's account, which has no JetStream.
+fn first_user(config: &Config) -> Option<(String, String)> {
+    let (all, system) = (settings(config), setting(config, "system_account").unwrap_or("$SYS".to_owned()));
+    let is_open = |path: &str| {
+        path.starts_with("authorization.")
+            || path.starts_with("accounts.") && !path.starts_with(&format!("accounts.{system}."))
+    };
+    let logins = all.iter().filter(|(path, _)| is_open(path)).filter_map(|(path, value)| {
+        let key = path.rsplit('.').next()?;
+        ["user", "username", "password", "pass"]
+            .contains(&key)
+            .then(|| (key.starts_with("user"), value.clone()))
+    });
+    Vec::from_iter(logins).chunks(2).find_map(|pair| match pair {
+        [(true, user), (false, password)] | [(false, password), (true, user)]
+            if !password.starts_with("$2") =>
+        {
+            Some((user.clone(), password.clone()))
+        }
+        _ => None,
+    })
+}
+
+fn security(config: &Config) -> Security {
+    let config = &with_flags(config);
+    let is_on = |path: &str| setting(config, path).is_some_and(|value| is_yes(&value));
+    let of_flags = ["tlscert", "tlskey", "tlscacert"].into_iter().filter_map(|name| flag(config, &[name]));
+    let keys = ["tls", "cluster.tls"]
+        .map(|block| ["cert_file", "key_file", "ca_file"].map(|key| format!("{block}.{key}")));
+    let token = flag(config, &["auth"]).or_else(|| setting(config, "authorization.token"));
+    let has_default = setting(config, "no_auth_user").is_some();
+    let login = flag(config, &["user"])
+        .zip(flag(config, &["pass"]))
+        .or_else(|| first_user(config).filter(|_| !has_default));
+    let (user, password) = login.unwrap_or((String::new(), token.unwrap_or_default()));
+    Security {
+        is_tls: flag(config, &["tlscert"]).or_else(|| setting(config, "tls.cert_file")).is_some(),
+        is_greeted_first: !is_on("tls.handshake_first"),
+        needs_certificate: config.has_flag(&["--tlsverify", "-tlsverify"])
+            || is_on("tls.verify")
+            || is_on("tls.verify_and_map"),
+        files: of_flags.chain(keys.iter().flatten().filter_map(|path| setting(config, path))).collect(),
+        user,
+        password,
+        ..Security::default()
+    }
 }
 
 fn configured_port(config: &Config) -> Option<u16> {
     let config = with_flags(config);
-    let of_file = || ["port", "listen"].iter().find_map(|key| setting(&config, "", key));
+    let of_file = || ["port", "listen"].iter().find_map(|key| setting(&config, key));
     flag(&config, &["port", "p"]).or_else(of_file)?.rsplit(':').next()?.parse().ok()
 }
 
 fn syncs(config: &Config) -> bool {
     let config = with_flags(config);
-    let interval = ["sync_interval", "sync"].iter().find_map(|key| setting(&config, "jetstream", key));
+    let interval =
+        ["jetstream.sync_interval", "jetstream.sync"].iter().find_map(|path| setting(&config, path));
     interval.is_some_and(|interval| interval.eq_ignore_ascii_case("always"))
 }
 
@@ -110,14 +164,16 @@ fn durable(config: &Config, version: Option<&str>) -> Cure {
     let text = match file(&own) {
         None if own.command.is_empty() => format!("jetstream {{\n{TITLE}\nstore_dir: /data\n}}\n"),
         None => format!("jetstream {{\n{TITLE}\n}}\n"),
-        Some(text) => match with_line(&text, TITLE)
-            .filter(|_| !text.contains("include ") && !text.contains("sync"))
-        {
-            Some(text) => text,
-            None => {
-                return untried("hogwash can't add it to this configuration: add it, and review that one too");
+        Some(text) => {
+            match with_line(&text, TITLE).filter(|_| !text.contains("include ") && !text.contains("sync")) {
+                Some(text) => text,
+                None => {
+                    return untried(
+                        "hogwash can't add it to this configuration: add it, and review that one too",
+                    );
+                }
             }
-        },
+        }
     };
     if config.script().is_some() || config.is_bitnami() {
         return untried("a script starts the server: add it, and review that one too");
@@ -149,19 +205,7 @@ fn client(config: &Config) -> Result<Option<Login>, String> {
     {
         return Err("it runs without JetStream, and so keeps no messages: add `--jetstream`".to_owned());
     }
-    if config.has_flag(&["--tls", "--tlsverify", "--tlscert"]) || setting(&config, "", "tls").is_some() {
-        return Err("it takes only connections with TLS".to_owned());
-    }
-    if flag(&config, &["auth"]).or_else(|| setting(&config, "authorization", "token")).is_some() {
-        return Err("it asks for a token".to_owned());
-    }
-    let value = |name, key| flag(&config, &[name]).or_else(|| setting(&config, "authorization", key));
-    let (user, password) = (value("user", "user"), value("pass", "password"));
-    Ok(Some(Login {
-        user: user.unwrap_or_default(),
-        password: password.unwrap_or_default(),
-        ..Login::default()
-    }))
+    Ok(Some(Login::default()))
 }
 
 fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {

@@ -1,7 +1,8 @@
 //! RabbitMQ.
 
 use super::limits::Effect;
-use super::{Clustering, Config, Kind, Launch, Login, Product, Protocol, Seat};
+use super::{Clustering, Config, Kind, Launch, Login, Product, Protocol, Seat, Security};
+use std::collections::BTreeMap;
 use std::fs::DirEntry;
 use std::path::{Path, PathBuf};
 
@@ -9,6 +10,8 @@ pub(super) const PRODUCT: Product = Product {
     program: "/usr/lib/rabbitmq/bin/rabbitmq-server",
     package: "rabbitmq-server",
     port: 5672,
+    configured_port,
+    security,
     data_folders: &["/var/lib/rabbitmq"],
     own_data_folder: Some("/rabbitmq"),
     configuration: &[
@@ -110,18 +113,40 @@ fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {
     Ok(launch)
 }
 
-fn client(config: &Config) -> Result<Option<Login>, String> {
+fn settings(config: &Config) -> BTreeMap<String, String> {
     let files = config.files(PRODUCT.configuration).into_iter().filter_map(|path| config.read(&path));
-    let settings = super::clustering::properties(&Vec::from_iter(files).join("\n"));
-    if settings.get("listeners.tcp").is_some_and(|value| value == "none") {
-        return Err("it takes only connections with TLS".to_owned());
+    super::clustering::properties(&Vec::from_iter(files).join("\n"))
+}
+
+fn has_only_tls(settings: &BTreeMap<String, String>) -> bool {
+    settings.get("listeners.tcp").is_some_and(|value| value == "none")
+}
+
+fn configured_port(config: &Config) -> Option<u16> {
+    let settings = settings(config);
+    let kind = if has_only_tls(&settings) { "listeners.ssl." } else { "listeners.tcp." };
+    settings.iter().find(|(key, _)| key.starts_with(kind))?.1.rsplit(':').next()?.parse().ok()
+}
+
+fn security(config: &Config) -> Security {
+    let settings = settings(config);
+    let option = |key: &str| settings.get(&format!("ssl_options.{key}")).cloned();
+    Security {
+        is_tls: has_only_tls(&settings),
+        needs_certificate: option("fail_if_no_peer_cert").is_some_and(|value| value == "true"),
+        files: ["certfile", "keyfile", "cacertfile"].into_iter().filter_map(option).collect(),
+        virtual_host: config
+            .secret(&["RABBITMQ_DEFAULT_VHOST"])
+            .or_else(|| settings.get("default_vhost").cloned()),
+        ..Security::default()
     }
+}
+
+fn client(config: &Config) -> Result<Option<Login>, String> {
+    let settings = settings(config);
     let value = |key: &str, names| config.secret(names).or_else(|| settings.get(key).cloned());
     let user = value("default_user", &["RABBITMQ_DEFAULT_USER", "RABBITMQ_USERNAME"]);
     let password = value("default_pass", &["RABBITMQ_DEFAULT_PASS", "RABBITMQ_PASSWORD"]);
-    if value("default_vhost", &["RABBITMQ_DEFAULT_VHOST"]).is_some_and(|vhost| vhost != "/") {
-        return Err("its virtual host isn't `/`".to_owned());
-    }
     let or_guest = |text: Option<String>| text.unwrap_or_else(|| "guest".to_owned());
     Ok(Some(Login { user: or_guest(user), password: or_guest(password), ..Login::default() }))
 }

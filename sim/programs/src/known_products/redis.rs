@@ -1,6 +1,6 @@
 //! Redis, and Valkey.
 
-use super::{Config, DurableFlags, Kind, Login, Passwords, Product, Protocol};
+use super::{Config, DurableFlags, Kind, Login, Passwords, Product, Protocol, Security};
 
 /// The second password is the judge's own.
 const ROTATION: &str = r#"port=$1 cli=$(command -v redis-cli || command -v valkey-cli)
@@ -11,7 +11,18 @@ pub(super) const PRODUCT: Product = Product {
     program: "/usr/bin/redis-server",
     package: "redis-server",
     port: 6379,
-    configured_port: |config| directive(config, "port")?.parse().ok(),
+    configured_port: |config| {
+        directive(config, if has_only_tls(config) { "tls-port" } else { "port" })?.parse().ok()
+    },
+    security: |config| Security {
+        is_tls: has_only_tls(config),
+        needs_certificate: !is_set_to(config, "tls-auth-clients", "no"),
+        files: ["tls-cert-file", "tls-key-file", "tls-ca-cert-file"]
+            .iter()
+            .filter_map(|name| directive(config, name))
+            .collect(),
+        ..Security::default()
+    },
     data_folders: &["/data", "/bitnami/redis", "/bitnami/valkey"],
     configured_folder: |config| directive(config, "dir").filter(|folder| folder.starts_with('/')),
     own_data_folder: Some("/data"),
@@ -105,6 +116,10 @@ fn directive(config: &Config, name: &str) -> Option<String> {
         Some(flag) => argument(flag),
         None => config.read(word)?.lines().rev().find_map(argument),
     })
+}
+
+fn has_only_tls(config: &Config) -> bool {
+    is_set_to(config, "port", "0") && directive(config, "tls-port").is_some()
 }
 
 fn is_set_to(config: &Config, name: &str, value: &str) -> bool {

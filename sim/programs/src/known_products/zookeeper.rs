@@ -3,13 +3,14 @@
 use super::clustering::{is_yes, lines, properties};
 use super::jars::Jars;
 use super::limits::Effect;
-use super::{Clustering, Config, Kind, Launch, Login, Product, Protocol, Seat};
+use super::{Clustering, Config, Kind, Launch, Login, Product, Protocol, Seat, Security};
 use std::collections::BTreeMap;
 
 pub(super) const PRODUCT: Product = Product {
     package: "zookeeper",
     port: 2181,
     configured_port,
+    security,
     data_folders: &["/data", "/datalog", "/var/lib/zookeeper", "/bitnami/zookeeper"],
     // They call the image's tools.
     can_run_check: |_| false,
@@ -74,8 +75,33 @@ const VARIABLES: [(&str, &str); 21] = [
     ("4LW_COMMANDS_WHITELIST", "4lw.commands.whitelist"),
 ];
 
+/// The variables after `ZOO_` that only the official image reads, and those that only Bitnami's does.
+const OFFICIAL: &str = "PORT DATA_DIR AUTOPURGE_PURGEINTERVAL AUTOPURGE_SNAPRETAINCOUNT STANDALONE_ENABLED ADMINSERVER_ENABLED CFG_EXTRA MY_ID";
+const BITNAMIS: &str = "PORT_NUMBER MAX_CNXNS MAX_SESSION_TIMEOUT SNAPCOUNT PRE_ALLOC_SIZE AUTOPURGE_INTERVAL AUTOPURGE_RETAIN_COUNT \
+    RECONFIG_ENABLED LISTEN_ALLIPS_ENABLED SERVER_ID";
+
+/// Whether `variable` is for another vendor's image than that of `config`.
+fn is_foreign(config: &Config, variable: &str) -> bool {
+    let is_confluents = config.reference.contains("cp-");
+    match variable.strip_prefix("ZOO_") {
+        Some(_) if is_confluents => true,
+        Some(name) => {
+            (if config.is_bitnami() { OFFICIAL } else { BITNAMIS }).split_whitespace().any(|own| own == name)
+        }
+        None => !is_confluents && variable.starts_with("ZOOKEEPER_") && variable != JARS.home,
+    }
+}
+
+/// `config` with only the variables that its image reads.
+fn as_read(config: &Config) -> Config {
+    let mut own = config.clone();
+    own.environment.retain(|name, _| !is_foreign(config, name));
+    own
+}
+
 /// The settings of the file that the command or the image names, or else those of the variables.
 fn settings(config: &Config) -> BTreeMap<String, String> {
+    let config = &as_read(config);
     let named =
         config.words().into_iter().filter(|word| word.ends_with(".cfg") || word.ends_with(".properties"));
     let usual = ["/conf/zoo.cfg", "/opt/bitnami/zookeeper/conf/zoo.cfg"].map(str::to_owned);
@@ -128,6 +154,7 @@ fn of_confluent(variable: &str) -> Option<String> {
 }
 
 fn id(config: &Config) -> Option<String> {
+    let config = &as_read(config);
     let variable = ["ZOO_MY_ID", "ZOO_SERVER_ID", "ZOOKEEPER_SERVER_ID"]
         .into_iter()
         .find_map(|name| config.variable(name));
@@ -137,6 +164,25 @@ fn id(config: &Config) -> Option<String> {
 }
 
 fn configured_port(config: &Config) -> Option<u16> {
+    plain_port(config).or_else(|| settings(config).get("secureClientPort")?.parse().ok())
+}
+
+fn security(config: &Config) -> Security {
+    let settings = settings(config);
+    let value = |name: &str| settings.get(&format!("ssl.{name}")).cloned();
+    let keystore = value("keyStore.location").filter(|path| !path.ends_with(".pem"));
+    let password = value("keyStore.password").unwrap_or_default();
+    let stores = ["keyStore", "trustStore", "quorum.keyStore", "quorum.trustStore"];
+    Security {
+        is_tls: settings.contains_key("secureClientPort") && plain_port(config).is_none(),
+        needs_certificate: value("clientAuth").is_none_or(|mode| mode.eq_ignore_ascii_case("need")),
+        files: stores.iter().filter_map(|store| value(&format!("{store}.location"))).collect(),
+        keystore: keystore.map(|path| [path, password.clone(), password]),
+        ..Security::default()
+    }
+}
+
+fn plain_port(config: &Config) -> Option<u16> {
     let settings = settings(config);
     let of_server =
         || settings.get(&format!("server.{}", id(config)?))?.split_once(';')?.1.rsplit(':').next();
@@ -145,9 +191,6 @@ fn configured_port(config: &Config) -> Option<u16> {
 
 fn client(config: &Config) -> Result<Option<Login>, String> {
     let settings = settings(config);
-    if settings.contains_key("secureClientPort") && configured_port(config).is_none() {
-        return Err("it takes only connections with TLS".to_owned());
-    }
     let is_on = |name| settings.get(name).is_some_and(|value| is_yes(value));
     if is_on("sessionRequireClientSASLAuth") || is_on("enforce.auth.enabled") {
         return Err("it asks for a login".to_owned());
@@ -157,6 +200,7 @@ fn client(config: &Config) -> Result<Option<Login>, String> {
 
 fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {
     let (jars, mut settings, mut launch) = (JARS.find(config)?, settings(config), Launch::default());
+    launch.note_ignored(config.environment.keys().filter(|name| is_foreign(config, name)));
     let (data, log, limits) = match () {
         () if config.is_bitnami() => ("/bitnami/zookeeper/data", None, ["10", "5"]),
         () if config.reference.contains("cp-") => {

@@ -29,6 +29,10 @@ pub(crate) fn client(_: Client, _: Option<Lesson>, _: Task, _: Shell) -> Task {
     unreachable!("`check` refuses the users of an application")
 }
 
+pub(crate) fn has_flows() -> bool {
+    false
+}
+
 pub(crate) fn follow(_: Client, _: Task) -> Task {
     unreachable!("`check` refuses to follow messages")
 }

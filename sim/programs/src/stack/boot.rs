@@ -59,7 +59,9 @@ async fn after(process: Process) -> Process {
 
 /// Runs the clients' agent beside the program of `process`.
 pub(super) async fn attend(process: Process) {
-    clients::attend(after(process).await).await;
+    let process = after(process).await;
+    crate::access::install(&process.deployment);
+    clients::attend(process).await;
 }
 
 /// Runs the commands that faults need beside the program of `process`, until the result is dropped.

@@ -90,10 +90,7 @@ impl Keys<'_> {
 
     /// The role's configuration on this node.
     fn config(&self) -> Config {
-        let mut config = Config::of_role(|key| self.get(key));
-        let texts = config.environment.values_mut().chain(config.texts.values_mut());
-        texts.chain(&mut config.command).for_each(|text| *text = self.target.fill(text));
-        config
+        Config::of_role(|key| self.get(key)).on(&self.target)
     }
 
     /// The nodes of its cluster; without one, only itself.

@@ -147,7 +147,8 @@ pub(in crate::commands::survive) fn rehearse(
         again: again(program, "survive", arguments),
         file: opened.described.file.clone(),
     };
-    let (start, rollout) = (Start::default(), Rollout { summary, outline, stages, differences: Vec::new() });
+    let (start, rollout) =
+        (Start::default(), Rollout { summary, outline, stages, differences: Vec::new(), is_one_run: true });
     let survey = Survey::of(&plans[1], &start, &answers, answers.len(), &about, call(program)).with(&rollout);
     let unwritten = show(program, &files::files_of(arguments), &survey);
     let exit = match judge(&survey, false, arguments.strict) {
