@@ -71,6 +71,8 @@
 #[cfg(not(live))]
 mod aims;
 #[cfg(not(live))]
+pub mod assertions;
+#[cfg(not(live))]
 mod boot;
 pub mod case;
 pub mod costs;
