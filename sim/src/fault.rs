@@ -9,6 +9,8 @@ pub use crate::fault_effect::{Counted, Effect};
 pub use crate::fault_stall::Stall;
 pub use crate::file_pattern::FilePattern;
 #[cfg(not(live))]
+pub use crate::simulated::faults::pause::{EXEMPTIONS, are_stopping, exempt, pause, resume};
+#[cfg(not(live))]
 pub use crate::simulated::faults::{
     at_call, at_call_on, begun, has_commands, hit_nodes, more_than, next_command, set_silent, waits_for_calls,
 };

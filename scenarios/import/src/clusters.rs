@@ -229,6 +229,7 @@ pub(super) fn arrange(mut project: Project, arguments: &Selection) -> Result<Pro
     let group = groups.remove(chosen);
     check_secrets([&group].into_iter().chain(&groups), &project.services)?;
     let mut workload = match group.workload() {
+        _ if project.driven.is_some() => Vec::new(),
         _ if project.workload.iter().any(|(key, value)| key == "client" && value == "\"none\"") => Vec::new(),
         Err(error) if !arguments.tests_cluster => {
             project.notes.push(error.to_string());

@@ -6,6 +6,8 @@
 #[cfg(not(live))]
 mod access;
 #[cfg(not(live))]
+mod adapter;
+#[cfg(not(live))]
 mod changes;
 #[cfg(not(live))]
 mod command;
@@ -20,6 +22,8 @@ mod facts;
 mod fleet;
 #[cfg(not(live))]
 mod formation;
+#[cfg(not(live))]
+mod harness;
 #[cfg(not(live))]
 mod health;
 #[cfg(not(live))]
