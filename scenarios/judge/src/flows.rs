@@ -103,6 +103,11 @@ pub fn check(deployment: &Deployment) -> Result<(), String> {
     check_accepted(deployment.setting(ACCEPT))
 }
 
+/// Whether the flows are learned, and their messages are being followed.
+pub fn has_flows() -> bool {
+    PHASE.get() == Phase::Following
+}
+
 /// Ends when the flows of the programs are learned, which serve once they are `ready`.
 pub fn learn_flows(deployment: Arc<Deployment>, ready: Task) -> Task {
     Box::pin(until(Phase::Learned, deployment, ready))
@@ -177,7 +182,10 @@ async fn trouble(follower: &RefCell<Follower>, shelves: &Shelves, flows: &[Flow]
         false => None,
     };
     follower.borrow_mut().aims = Aims::new(&deployment, flows, stream(&deployment, "aims"));
-    while !fault::are_over() && !follower.borrow_mut().aims.are_spent() {
+    // The operator of a rollout ends the load.
+    let is_rollout =
+        deployment.plan().is_some_and(|plan| plan.faults.iter().any(|it| fault::turns::of(it).is_some()));
+    while !fault::are_over() && (is_rollout || !follower.borrow_mut().aims.are_spent()) {
         sleep(PAUSE).await;
         shelves.tidy(&mut follower.borrow_mut().writers);
     }
