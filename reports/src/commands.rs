@@ -19,6 +19,8 @@ mod evidence;
 #[cfg(not(live))]
 mod explain;
 #[cfg(not(live))]
+mod export;
+#[cfg(not(live))]
 mod fuzz;
 #[cfg(not(any(live, hogwash_lean)))]
 pub(crate) mod import;
@@ -80,6 +82,8 @@ pub(crate) fn run(program: &Program, verb: Option<Verb>) -> Result<Exit> {
         Some(Verb::Shrink(arguments)) => shrink::shrink(program, &arguments),
         #[cfg(not(live))]
         Some(Verb::Explain(arguments)) => explain::explain(program, &arguments),
+        #[cfg(not(live))]
+        Some(Verb::Export(arguments)) => export::export(program, &arguments),
         #[cfg(not(live))]
         Some(Verb::Events(arguments)) => events::events(program, &arguments),
         #[cfg(not(live))]

@@ -20,6 +20,7 @@ mod stalls;
 mod tester;
 
 pub use pace::work;
+pub use tester::is_about_data;
 
 pub(crate) use control::Answers;
 pub(crate) use pace::Pace;

@@ -1,6 +1,8 @@
 //! Stored runs: a folder each, with plan, history and summary.
 #![expect(clippy::disallowed_methods, reason = "the store is on the machine's disk")]
 
+mod digest;
+
 pub(crate) use crate::error::cannot;
 
 use crate::error::ScenarioError;
@@ -218,17 +220,14 @@ impl Stamp {
     }
 }
 
-/// The digest of a file, which is only read again after a change. All but binaries may hold a secret, so theirs are as short as its
-/// check.
+/// The digest of a file, which is only read again after a change.
 pub(crate) fn digest(path: &Path) -> String {
     static KNOWN: Mutex<BTreeMap<PathBuf, (Stamp, String)>> = Mutex::new(BTreeMap::new());
     let (mut known, stamp) = (KNOWN.lock().unwrap_or_else(PoisonError::into_inner), Stamp::of(path));
     if let Some((_, digest)) = known.get(path).filter(|(before, _)| *before == stamp) {
         return digest.clone();
     }
-    let digest = fs::read(path).map_or("unreadable".to_owned(), |file| {
-        blake3::hash(&file).to_hex()[..if file.starts_with(b"\x7fELF") { 16 } else { 3 }].to_owned()
-    });
+    let digest = fs::read(path).map_or("unreadable".to_owned(), |file| digest::of(path, &file));
     known.insert(path.to_owned(), (stamp, digest.clone()));
     digest
 }

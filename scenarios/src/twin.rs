@@ -41,6 +41,9 @@ pub struct Comparison {
     pub v: u32,
     /// The violated law.
     pub invariant: String,
+    /// The name of the shrunk run that it is about, if it is stored with the run before shrinking.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub of_shrunk: Option<String>,
     /// The last step without which the law holds.
     pub decisive: Option<Step>,
     /// The shortest delay that was tried and makes that fault harmless.
@@ -51,7 +54,7 @@ pub struct Comparison {
     pub twins: usize,
     /// The functions with lines that the nearest twin doesn't execute, the likeliest first.
     pub functions: Vec<Function>,
-    /// The kinds of line that no twin logs, the earliest first.
+    /// The kinds of line that its twins don't log, the earliest first.
     pub logged: Vec<Logged>,
     /// The last syncs before the decisive step, and the answer that has shown the violation.
     pub calls: Vec<Call>,
@@ -127,6 +130,10 @@ impl Comparison {
         self.twins = twins.len();
         self.functions = suspects::functions(plan, failing, twins);
         self.logged = suspects::logged(plan, failing, twins);
+        if self.logged.is_empty() && self.harmless_after_ns.is_some() {
+            // A twin without an earlier step may do the same damage, with nothing to lose.
+            self.logged = suspects::logged(plan, failing, &twins[..twins.len().min(1)]);
+        }
         self.calls = suspects::calls(plan, failing, self.decisive.as_ref(), shrunk.broken.at_ns);
         let unnamed = self.functions.iter().find(|function| function.name.is_empty());
         self.gaps.extend(unnamed.map(|function| {

@@ -103,6 +103,13 @@ Examples:
   hogwash explain latest
   hogwash explain scenarios/regressions/lost-ack.toml")]
     Explain(ExplainArgs),
+    /// Write a folder that shows a failure with real processes, for the maintainers of a server
+    #[cfg(not(live))]
+    #[command(after_help = "\
+Examples:
+  hogwash export latest bug
+  hogwash export latest bug --try")]
+    Export(ExportArgs),
     /// Print the events of a stored run, one per line, filtered by node, request, kind and time
     #[cfg(not(live))]
     #[command(after_help = "\

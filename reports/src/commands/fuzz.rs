@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "reports are written to the machine's disk")]
 
 mod around;
+mod causes;
 mod failures;
 mod lines;
 mod test_program;
@@ -36,6 +37,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         return around::around(program, arguments);
     }
     let selection = select(program, arguments)?;
+    let shrink_for = causes::time(arguments.shrink_for)?;
     let started = started(arguments, &selection)?;
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;
     show_software(program, &batch);
@@ -84,6 +86,9 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         sweeps: &sweeps,
     };
     let finished = finish(program, &summary, &how)?;
+    if arguments.sweep {
+        causes::trace(program, &summary.failures, shrink_for)?;
+    }
     if let Some(url) = &arguments.publish {
         let files = remote::publish(&program.common.store, url)?;
         eprintln!("{} of this store are in {url} now", counted(files, "file"));

@@ -28,7 +28,9 @@ pub(crate) fn lead(comparison: &Comparison) -> Option<String> {
         (None, Some(line)) => format!("; only the failing run logs `{}`", one_line(&line.line, LETTERS_MOST)),
         (None, None) => String::new(),
     };
-    Some(format!("at {}, {}{suspect}", moment(step.at_ns), step.what))
+    let run =
+        comparison.of_shrunk.as_ref().map(|run| format!("in the shrunk run `{run}`, ")).unwrap_or_default();
+    Some(format!("{run}at {}, {}{suspect}", moment(step.at_ns), step.what))
 }
 
 /// All of `comparison` but its decisive step. Only if it `is_whole` does it have the less likely suspects.
@@ -58,7 +60,7 @@ pub(crate) fn details(comparison: &Comparison, is_whole: bool) -> Vec<Block> {
     let line =
         |one: &Logged| Row::of([moment(one.at_ns), one.node.clone(), one_line(&one.line, LETTERS_MOST)]);
     blocks.extend(listed(
-        "suspects: lines that no passing twin logs",
+        "suspects: lines that the nearest passing twin doesn't log",
         "line",
         logged.iter().map(line).collect(),
         is_whole,

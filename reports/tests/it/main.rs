@@ -9,6 +9,8 @@ mod needs;
 mod batches;
 mod calc;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod causes;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod changes;
 mod check;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

@@ -122,7 +122,8 @@ fn changed_files(
         let moved = || by_name.get(&Path::new(path).file_name())?.iter().max_by_key(likeness).copied();
         let was = format!("{path} was {digest}");
         match now.get_key_value(path).or_else(moved) {
-            Some((_, same)) if same == digest => {}
+            // Up to 0.10.0, all but binaries had three digits of another hash.
+            Some((_, same)) if same == digest || digest.len() == 3 => {}
             Some((path, digest)) => changed.push((FILE, format!("{path} is {digest}"), was)),
             None => unused.push((FILE, "not used".to_owned(), was)),
         }

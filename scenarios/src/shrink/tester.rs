@@ -16,6 +16,11 @@ use std::sync::Arc;
 const ABOUT_DATA: [&str; 5] =
     [store::LAW.name, linearizable::LAW.name, delivery::LAW.name, order::LAW.name, isolation::LAW.name];
 
+/// Whether `law` judges the data of a store or a broker.
+pub fn is_about_data(law: &str) -> bool {
+    ABOUT_DATA.contains(&law)
+}
+
 /// The failure that must stay: law, fingerprint, verdict, and what waits where something does.
 #[derive(Clone, Debug)]
 pub(crate) struct Answer {
@@ -45,7 +50,7 @@ impl Answer {
 
     /// Takes any violation of its law for the same, if that `is_allowed` and the law is about data.
     pub(super) fn in_any_shape(mut self, is_allowed: bool) -> Self {
-        self.fingerprint.take_if(|_| is_allowed && ABOUT_DATA.contains(&self.law.as_str()));
+        self.fingerprint.take_if(|_| is_allowed && is_about_data(&self.law));
         self
     }
 

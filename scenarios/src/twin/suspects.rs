@@ -2,7 +2,7 @@
 
 use super::Step;
 use super::traced::Traced;
-use invariants::logs::{Lines, Repeated, Severity};
+use invariants::logs::{Lines, Repeated};
 use linux::executed::{Hit, Stack};
 use serde::{Deserialize, Serialize};
 use sim::history::{Fact, NodeIndex};
@@ -47,8 +47,6 @@ pub struct Logged {
     pub line: String,
     /// Its words without digits.
     pub pattern: String,
-    /// Whether it sounds like a warning or an error.
-    pub is_complaint: bool,
 }
 
 /// A sync, or an answer to a client.
@@ -148,7 +146,6 @@ pub(super) fn logged(plan: &Plan, failing: &Traced, twins: &[Traced]) -> Vec<Log
     let logged = |(node, line): (NodeIndex, Repeated)| Logged {
         at_ns: line.first_ns,
         node: name(plan, node.0 as usize),
-        is_complaint: line.severity > Severity::Plain,
         line: line.line,
         pattern: line.pattern,
     };

@@ -2,7 +2,7 @@
 
 use super::pool::Pool;
 use super::settings::{self, Settings};
-use super::{About, Protocol, Trouble};
+use super::{About, Protocol, Trouble, revisions};
 use sim::description::Workload;
 use sim::history::{Fact, Id};
 use sim::node::record;
@@ -134,8 +134,19 @@ pub(super) fn pick(settings: &Settings, rng: &mut Stream) -> Option<&'static Ope
     enabled.min_by_key(|(at, _)| *at).map(|(_, operation)| operation)
 }
 
-/// Makes `operation` once, at any target. Its facts say what came of it.
-pub(super) async fn make(operation: &Operation, settings: &Settings, pool: &Pool, mut rng: Stream) {
+/// Awaits the `answer` to an operator's `request`, and records both.
+pub(super) async fn recorded<T>(
+    replica: String,
+    request: String,
+    answer: impl Future<Output = Result<T, Trouble>>,
+) -> Result<T, Trouble> {
+    let id = next_id();
+    record(Fact::Invoke { id, replica, request });
+    revisions::noting(id, answer.await).inspect(|_| revisions::done(id))
+}
+
+/// Makes `operation` once as request `id`, at any target. Its facts say what came of it.
+pub(super) async fn make(id: Id, operation: &Operation, settings: &Settings, pool: &Pool, mut rng: Stream) {
     let name = format!("`{}`", operation.word);
     let is_due = SHARED.with_borrow_mut(|shared| {
         let rests =
@@ -147,6 +158,9 @@ pub(super) async fn make(operation: &Operation, settings: &Settings, pool: &Pool
         is_due
     });
     let Some(endpoint) = rng.pick(&settings.targets).filter(|_| is_due) else { return };
+    // The clients of stores record each request of an operation themselves.
+    let id = Some(id).filter(|_| settings.protocol.is_broker());
+    id.into_iter().for_each(|id| record(revisions::invocation(id, endpoint, operation.word)));
     let made = timeout(settings.timeout + WAITS_AT_MOST, async {
         let mut connection = pool.take(settings, endpoint).await?;
         // A sweep's faults may wait for this.
@@ -156,6 +170,8 @@ pub(super) async fn make(operation: &Operation, settings: &Settings, pool: &Pool
         Ok::<_, Trouble>(())
     });
     let made = made.await.unwrap_or_else(|_| Err(Trouble::unknown("no answer in time")));
+    let error = || made.as_ref().err().map(|trouble| trouble.why().to_owned()).unwrap_or_default();
+    id.into_iter().for_each(|id| record(Fact::Return { id, error: error() }));
     if let Err(trouble @ Trouble::Refused { .. }) = &made {
         skip(&name, trouble.why());
     }

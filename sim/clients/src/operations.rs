@@ -3,7 +3,7 @@
 use super::pool::Pool;
 use super::restraint::{Restraint, SHED};
 use super::settings::{self, Endpoint, Settings};
-use super::{Trouble, Why, generations, messages, mix, staying, transactions, value, watched};
+use super::{Trouble, Why, generations, messages, mix, revisions, staying, transactions, value, watched};
 use sim::history::{Digest, Fact, Id, Then};
 use sim::node::record;
 use sim::rng::Stream;
@@ -101,6 +101,17 @@ pub(super) enum Ask {
     Transact(transactions::Script),
 }
 
+impl Ask {
+    fn words(&self) -> String {
+        match self {
+            Self::Read { key } => format!("get {key}"),
+            Self::Write { key, .. } => format!("write {key}"),
+            Self::Publish => "publish".to_owned(),
+            Self::Transact(_) => "transaction".to_owned(),
+        }
+    }
+}
+
 /// A client with its connections.
 pub(super) struct Caller {
     settings: Settings,
@@ -116,7 +127,7 @@ impl Caller {
     async fn make(&self, operation: Operation) {
         let mut rng = operation.chance();
         if let Some(further) = mix::pick(&self.settings, &mut rng) {
-            return mix::make(further, &self.settings, &self.pool, rng).await;
+            return mix::make(operation.id, further, &self.settings, &self.pool, rng).await;
         }
         if let Some(ask) = self.without_key(&mut rng) {
             self.ask(operation.id, &ask, self.settings.restraint.retries, rng).await;
@@ -280,7 +291,13 @@ impl Caller {
             self.pool.writer()
         };
         let deadline = Instant::now() + settings.timeout;
+        // The clients of stores with revisions record their requests themselves.
+        let is_recording = count > 1 && (settings.protocol.is_broker() || !settings.rereads);
+        if is_recording {
+            record(revisions::invocation(id, &settings.targets[index], ask.words()));
+        }
         let answer = self.exchange(id, ask, &settings.targets[index], deadline, is_recorded).await;
+        let answer = if is_recording { revisions::noting(id, answer) } else { answer };
         match (&answer, ask) {
             (Ok(_), Ask::Write { key, .. }) => staying::confirm(settings, &settings.targets[index].node, key),
             (Err(Trouble::Refused { .. }), _) if !staying::serves_only_leader(settings) => {}

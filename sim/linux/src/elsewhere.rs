@@ -143,6 +143,11 @@ pub(crate) mod inspect {
         Vec::new()
     }
 
+    /// None has started.
+    pub fn last_program() -> Option<crate::Program> {
+        None
+    }
+
     /// Changes nothing, as only programs have a page cache on the host.
     pub fn update(_: &str, _: &mut sim::inspect::Files) {}
 

@@ -3,7 +3,8 @@
 //! All but [`update`] and [`search_memory`] work on the current node: call them within [`sim::control::on`].
 
 pub use crate::machine::inspect::{
-    debuggee, execute, handles, host_path, is_looping, memory_kills, processes, search_memory, update,
+    debuggee, execute, handles, host_path, is_looping, last_program, memory_kills, processes, search_memory,
+    update,
 };
 
 use std::path::PathBuf;

@@ -76,6 +76,9 @@ pub struct FuzzArgs {
     /// Inject faults at one moment after another: crashes and power losses at its system calls, also during recovery, clock steps and damaged files
     #[arg(long, requires = "scenarios", conflicts_with = "publish")]
     pub sweep: bool,
+    /// After a sweep's results, spend up to this time on the cause of each failure; 0s skips that [default: $HOGWASH_SHRINK_FOR, or 90s]
+    #[arg(long, value_name = "DURATION", requires = "sweep", value_parser = duration)]
+    pub shrink_for: Option<u64>,
     /// Run each plan or stored run, then vary its seed and its faults, and compare the rate of its failure with that before your change
     #[arg(long, requires = "scenarios", conflicts_with_all = ["sweep", "shard", "publish", "variant", "exclude", "errors_for", "check_determinism", "require_coverage", "junit"])]
     pub around: bool,

@@ -168,3 +168,19 @@ fn link(text: &str) -> Result<(String, String), String> {
     let (one, other) = ends.ok_or("expected two nodes or roles, such as queue-1,queue-2")?;
     Ok((one.to_owned(), other.to_owned()))
 }
+
+/// `export`.
+#[derive(Debug, Args)]
+pub struct ExportArgs {
+    /// A stored run, best a shrunk one: its folder, name, the start of its name, or `latest`
+    #[arg(value_name = "RUN")]
+    pub run: String,
+    /// A new folder
+    pub folder: PathBuf,
+    /// Take the nodes' files at this simulated time [default: before the decisive step, or else before the first request]
+    #[arg(long, value_name = "TIME", value_parser = duration)]
+    pub from: Option<u64>,
+    /// Run the script once; the exit code is 4 if the real servers don't fail
+    #[arg(long = "try")]
+    pub is_tried: bool,
+}

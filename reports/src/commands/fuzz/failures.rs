@@ -11,6 +11,7 @@ use crate::run::happened::Happened;
 use crate::run::past::PastRun;
 use crate::run::reproduce::{self, Started};
 use crate::run::words::brief;
+use scenarios::store::StoredRun;
 use scenarios::{describe, fuzz, replay, usual};
 use sim::plan::Plan;
 use sim::stack::Stack;
@@ -92,18 +93,19 @@ fn leads(program: &Program, stored: &str, root: &str) -> Option<Vec<String>> {
 
 /// Writes the pages of `failures`. If there `is_time`, and no signal has come, each run is repeated for the calls of its requests.
 pub(super) fn write_pages(program: &Program, failures: &[Failure], is_time: bool) {
-    let stack = program.stack.as_ref();
-    let write = |path: &str| -> anyhow::Result<()> {
-        let folder = Path::new(path).with_file_name("");
-        let run = PastRun::find(&folder.to_string_lossy(), &program.store(), stack)?;
-        let page = Page::of(&run, stack, &program.call());
-        let page =
-            if is_time && !interrupt::has_come() { page.with_passage(program.stack.clone()) } else { page };
-        Ok(std::fs::write(path, page.html())?)
-    };
     for path in failures.iter().filter_map(|failure| failure.page.as_deref()) {
-        if let Err(error) = write(path) {
+        if let Err(error) = write_page(program, &Path::new(path).with_file_name(""), is_time) {
             eprintln!("warning: `{path}` cannot be written: {error:#}");
         }
     }
+}
+
+/// The same for the run in `folder`.
+pub(super) fn write_page(program: &Program, folder: &Path, is_time: bool) -> anyhow::Result<()> {
+    let stack = program.stack.as_ref();
+    let run = PastRun::find(&folder.to_string_lossy(), &program.store(), stack)?;
+    let page = Page::of(&run, stack, &program.call());
+    let page =
+        if is_time && !interrupt::has_come() { page.with_passage(program.stack.clone()) } else { page };
+    Ok(std::fs::write(StoredRun { folder: folder.to_owned() }.page_path(), page.html())?)
 }

@@ -86,7 +86,10 @@ impl Connection {
         let (before, leader) =
             (known(partition, |it| it.position.min(it.top) / 2), self.leader(partition).await?);
         let doomed = topic::allow_deletion(partition, before);
-        self.link(&leader).await?.delete_records(partition, before).await?.map_err(trouble)?;
+        let request = format!("delete the records of partition {partition} before {before}");
+        let deleting =
+            async { self.link(&leader).await?.delete_records(partition, before).await?.map_err(trouble) };
+        mix::recorded(leader.node.clone(), request, deleting).await?;
         doomed.into_iter().for_each(messages::confirm_removal);
         let Some(last) = before.checked_sub(1) else { return Ok(()) };
         self.read(&leader, partition, last, 0, Lag::Leader).await.map(drop)
@@ -114,14 +117,23 @@ impl Connection {
     pub(super) async fn reassign(&mut self, partition: i32, replicas: &[i32]) -> Result<(), Trouble> {
         let controller = self.controller().await?;
         sim::node::record(Fact::Handover {});
-        self.link(&controller).await?.reassign(partition, replicas).await?.map_err(trouble)
+        let request = format!("reassign partition {partition} to {replicas:?}");
+        let assigning =
+            async { self.link(&controller).await?.reassign(partition, replicas).await?.map_err(trouble) };
+        mix::recorded(controller.node.clone(), request, assigning).await
     }
 
     async fn move_leader(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
         let (partition, replicas) = self.replicated(rng, topic::replicas(0).max(2)).await?;
         self.reassign(partition, &replicas).await?;
         let controller = self.controller().await?;
-        self.link(&controller).await?.elect_preferred(partition).await
+        let electing = async { self.link(&controller).await?.elect_preferred(partition).await };
+        mix::recorded(
+            controller.node.clone(),
+            format!("elect the preferred leader of partition {partition}"),
+            electing,
+        )
+        .await
     }
 
     /// Takes a replica away, and gives it back empty.

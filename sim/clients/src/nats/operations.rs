@@ -70,6 +70,11 @@ impl Connection {
         self.obstacle(word).map_or(Ok(()), |why| Err(Trouble::refused(501, why)))
     }
 
+    /// Asks JetStream's API for a change, and records that.
+    async fn administer(&mut self, request: &str, body: &str) -> Result<Value, Trouble> {
+        mix::recorded(self.node.clone(), format!("{request} {body}"), self.demand(request, body)).await
+    }
+
     fn confirm(&self, id: Id, position: u64) {
         messages::confirm(id, Some(Place { position, replica: self.node.clone() }), &self.settings);
     }
@@ -185,7 +190,7 @@ impl Connection {
             return Ok(());
         };
         let doomed = messages::allow_removal(QUEUE, |message| message.may_be_before(before));
-        self.demand(&format!("STREAM.PURGE.{QUEUE}"), &json!({"seq": before}).to_string()).await?;
+        self.administer(&format!("STREAM.PURGE.{QUEUE}"), &json!({"seq": before}).to_string()).await?;
         doomed.into_iter().for_each(messages::confirm_removal);
         Ok(())
     }
@@ -197,7 +202,7 @@ impl Connection {
             false => format!("CONSUMER.LEADER.STEPDOWN.{QUEUE}.{CONSUMER}"),
         };
         record(Fact::Handover {});
-        self.demand(&request, "").await.map(drop)
+        self.administer(&request, "").await.map(drop)
     }
 
     pub(super) async fn set_replicas(&mut self, replicas: usize) -> Result<(), Trouble> {
@@ -207,7 +212,7 @@ impl Connection {
         let mut config = self.stream_config();
         (config["num_replicas"], config["description"]) =
             (json!(replicas), json!(mix::next_id().to_string()));
-        self.demand(&format!("STREAM.UPDATE.{QUEUE}"), &config.to_string()).await.map(drop)
+        self.administer(&format!("STREAM.UPDATE.{QUEUE}"), &config.to_string()).await.map(drop)
     }
 
     /// Takes replicas away, and gives them back.
@@ -240,8 +245,8 @@ impl Connection {
         let name = format!("{QUEUE}-other-{}", rng.below(0..3));
         let config = json!({"name": name, "num_replicas": one_of(rng, &[1, self.replicas()])});
         match rng.chance(0.6) {
-            true => self.demand(&format!("STREAM.CREATE.{name}"), &config.to_string()).await.map(drop),
-            false => self.demand(&format!("STREAM.DELETE.{name}"), "").await.map(drop),
+            true => self.administer(&format!("STREAM.CREATE.{name}"), &config.to_string()).await.map(drop),
+            false => self.administer(&format!("STREAM.DELETE.{name}"), "").await.map(drop),
         }
     }
 }

@@ -47,7 +47,7 @@ pub(super) fn note(host: &Rc<Host>, program: &Program) {
 }
 
 /// The program that the current node has last started.
-pub(super) fn last_program() -> Option<Program> {
+pub fn last_program() -> Option<Program> {
     STARTS.with_borrow(|starts| Some(starts.get(&sim::node::name())?.program.clone()))
 }
 

@@ -1,0 +1,153 @@
+//! `hogwash export`: a folder with which a maintainer sees a failure in real processes, without hogwash.
+
+mod report;
+mod script;
+mod talks;
+
+use crate::cli::ExportArgs;
+use crate::exit::Exit;
+use crate::inspect::export;
+use crate::program::Program;
+use crate::run::analysis::Subject;
+use crate::run::happened::Happened;
+use crate::run::past::PastRun;
+use crate::run::witness::{self, DIFFERS, Witness, lock};
+use crate::run::words::moment;
+use anyhow::{Context, Result, bail};
+use scenarios::store::StoredRun;
+use script::Script;
+use serde_json::json;
+use sim::history::NodeIndex;
+use sim::inspect::{Files, Inspection, Then};
+use sim::text::counted;
+use std::net::IpAddr;
+use std::path::Path;
+use std::sync::{Arc, Mutex};
+use talks::Talks;
+
+const SCRIPT: &str = "reproduce.py";
+/// The exit code of the script if the servers have failed, and if they haven't.
+const FAILED: i32 = 1;
+const PASSED: i32 = 0;
+
+/// A server at the moment from which the script goes on.
+struct Server {
+    index: NodeIndex,
+    address: IpAddr,
+    program: programs::Program,
+    files: Files,
+    is_up: bool,
+}
+
+pub(crate) fn export(program: &Program, arguments: &ExportArgs) -> Result<Exit> {
+    let run = PastRun::find(&arguments.run, &program.store(), program.stack.as_ref())?;
+    let happened = Happened::of(run.events());
+    let comparison =
+        StoredRun { folder: run.folder.clone() }.comparison()?.filter(|twin| twin.of_shrunk.is_none());
+    let mut violations = Subject::of(&run, &happened).broken;
+    violations.sort_by_key(|one| comparison.as_ref().is_some_and(|twin| twin.invariant != one.invariant));
+    let broken = violations.first().context("no law is violated in this run: there is nothing to export")?;
+    check(&run, arguments)?;
+    let decisive_ns = comparison.as_ref().and_then(|twin| Some(twin.decisive.as_ref()?.at_ns));
+    let from_ns = script::start_ns(&run, arguments.from.or(decisive_ns));
+    let (servers, talks) = repeat(program, &run, from_ns)?;
+    let script = Script::of(&run, (broken, comparison.as_ref(), &happened), from_ns, &servers, &talks);
+    let folder = &arguments.folder;
+    for server in &servers {
+        export::write(&folder.join("nodes").join(run.node(server.index)), &server.files)?;
+    }
+    let texts = [
+        (SCRIPT, include_str!("export/reproduce.py").to_owned()),
+        ("steps.json", serde_json::to_string_pretty(&script)? + "\n"),
+        ("README.md", report::markdown(&run, broken, comparison.as_ref(), &script)),
+    ];
+    for (name, text) in texts {
+        let path = folder.join(name);
+        std::fs::write(&path, text).with_context(|| format!("`{}` cannot be written", path.display()))?;
+    }
+    if !program.json() {
+        let (nodes, steps) = (counted(servers.len(), "node"), counted(script.steps.len(), "step"));
+        println!("{}: {nodes} as of {}, and {steps} after that", folder.display(), moment(from_ns));
+        script
+            .left_out
+            .iter()
+            .for_each(|fault| println!("  not in the script: {}", sim::text::harmless(fault)));
+        println!("Run it with: python3 {}", folder.join(SCRIPT).display());
+    }
+    let fails = arguments.is_tried.then(|| attempt(program, &run, folder)).transpose()?;
+    if program.json() {
+        let line = json!({"v": 1, "type": "exported", "folder": folder, "from-ns": from_ns, "left-out": script.left_out,
+            "fails-too": fails});
+        println!("{line}");
+    }
+    Ok(if fails == Some(false) { Exit::NothingRan } else { Exit::Success })
+}
+
+fn check(run: &PastRun, arguments: &ExportArgs) -> Result<()> {
+    if !run.plan.is_programs() {
+        bail!("only a run of unmodified programs can be exported");
+    }
+    if !run.plan.secrets.is_empty() {
+        bail!(
+            "this run uses secrets or a dump, which its commands and files would give away: repeat it with made-up values"
+        );
+    }
+    if arguments.from.is_some_and(|from_ns| from_ns > run.capsule.sim_ns) {
+        bail!("this run ends at {}: name an earlier time with `--from`", moment(run.capsule.sim_ns));
+    }
+    export::check(&arguments.folder)
+}
+
+/// Repeats `run` for its servers at `from_ns`, and for all that its clients say and hear.
+fn repeat(program: &Program, run: &PastRun, from_ns: u64) -> Result<(Vec<Server>, Talks)> {
+    let (servers, talks) = (Arc::new(Mutex::new(Vec::new())), Arc::new(Mutex::new(Talks::of(run))));
+    let (seen, heard) = (servers.clone(), talks.clone());
+    let names = Vec::from_iter(run.plan.nodes.iter().map(|node| node.name.clone()));
+    let look = |(index, name): (NodeIndex, &String)| {
+        sim::control::on(index, || {
+            let (program, mut files) = (programs::inspect::last_program()?, sim::inspect::files(index));
+            programs::inspect::update(name, &mut files);
+            let (address, is_up) = (sim::inspect::address(index), !programs::inspect::processes().is_empty());
+            Some(Server { index, address, program, files, is_up })
+        })
+    };
+    let visit = move || {
+        *lock(&seen) = (0..).map(NodeIndex).zip(&names).filter_map(look).collect();
+        Then::GoOn
+    };
+    let inspection = Inspection {
+        visit: Some((from_ns, Box::new(visit))),
+        packets: Some(Box::new(move |packet| lock(&heard).add(packet))),
+        ..Inspection::default()
+    };
+    let witness = Witness::of(run);
+    witness::repeat(run, &program.stack, vec![Box::new(witness.clone())], inspection)?;
+    if !witness.finish(run, u64::MAX).is_same {
+        bail!("{DIFFERS}");
+    }
+    let servers = std::mem::take(&mut *lock(&servers));
+    if let Some(server) = servers.iter().find(|server| server.program.root.is_some()) {
+        bail!(
+            "{} runs from an image, and the script can only start programs of the host",
+            run.node(server.index)
+        );
+    }
+    if servers.is_empty() {
+        bail!("no program has started by {}: name a later time with `--from`", moment(from_ns));
+    }
+    Ok((servers, std::mem::take(&mut *lock(&talks))))
+}
+
+/// Runs the script once. Returns whether the real servers fail too.
+fn attempt(program: &Program, run: &PastRun, folder: &Path) -> Result<bool> {
+    let mut command = std::process::Command::new("python3");
+    command.arg(folder.join(SCRIPT)).env("PATH", sim::host::of_plan(&run.plan, sim::host::path));
+    if program.json() {
+        command.stdout(std::io::stderr());
+    }
+    match command.status().context("`python3` cannot be started")?.code() {
+        Some(FAILED) => Ok(true),
+        Some(PASSED) => Ok(false),
+        _ => bail!("the export is written, but its script can't run on this host"),
+    }
+}

@@ -1,0 +1,281 @@
+#!/usr/bin/env python3
+"""Starts real servers on the folders in nodes/, makes the steps of steps.json, and says whether the failure shows.
+
+It exits with 1 if the failure shows, with 0 if it doesn't, and with 2 if it can't run. See README.md.
+"""
+
+from __future__ import annotations
+
+import base64
+import contextlib
+import ctypes
+import json
+import os
+import queue
+import re
+import shutil
+import signal
+import socket
+import subprocess
+import sys
+import threading
+import time
+import traceback
+from pathlib import Path
+from typing import Any
+
+HERE = Path(__file__).resolve().parent
+RUN = HERE / "run"
+SCRIPT: dict[str, Any] = json.loads((HERE / "steps.json").read_text())
+NODES: dict[str, dict[str, Any]] = {node["name"]: node for node in SCRIPT["nodes"]}
+CLIENT = "10.0.255.254"
+# Real servers may be slower than simulated ones, so the steps wait for them. These times are in seconds.
+START, ELECTION, ANSWER = 60, 8, 10
+# Each value that the clients write names its request.
+VALUE = re.compile(rb"000[01][0-9a-f]{8}0{11}[0-9a-f]{9}")
+LIBC = ctypes.CDLL(None, use_errno=True)
+
+
+def checked(result: int, what: object) -> None:
+    if result != 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), str(what))
+
+
+def die_with_parent() -> None:
+    LIBC.prctl(1, signal.SIGKILL)
+
+
+def show_host(name: str, folder: Path) -> None:
+    """Mounts all that the host has in `folder` and the node lacks."""
+    for source in folder.iterdir():
+        below = source.relative_to("/")
+        own, target = HERE / "nodes" / name / below, RUN / name / below
+        if str(below) == "etc/hosts":
+            continue
+        if str(below) in ("etc", "tmp") or own.is_dir() and not own.is_symlink():
+            target.mkdir(exist_ok=True)
+            if source.is_dir() and str(below) not in ("dev", "proc", "sys"):
+                with contextlib.suppress(PermissionError):
+                    show_host(name, source)
+                continue
+        elif os.path.lexists(own):
+            continue
+        with contextlib.suppress(FileNotFoundError, FileExistsError, PermissionError):
+            if source.is_symlink():
+                target.symlink_to(os.readlink(source))
+            elif source.is_dir() or source.is_file():
+                target.mkdir(exist_ok=True) if source.is_dir() else target.touch()
+                checked(LIBC.mount(bytes(source), bytes(target), None, 0x5000, None), source)  # MS_BIND | MS_REC
+                if str(below) not in ("dev", "proc"):
+                    read_only = (ctypes.c_uint64 * 4)(1, 0, 0, 0)
+                    checked(LIBC.syscall(442, -100, bytes(target), 0x8000, read_only, 32), source)  # mount_setattr
+
+
+def become(name: str) -> None:
+    """Runs the program of a node, in its own namespaces."""
+    node = NODES[name]
+    die_with_parent()
+    show_host(name, Path("/"))
+    socket.sethostname(name)
+    os.chroot(RUN / name)
+    os.chdir(node["folder"])
+    environment = {"HOME": "/root", "HOSTNAME": name, **node["environment"], "PATH": os.environ["PATH"]}
+    os.execvpe(node["command"][0], node["command"], environment)
+
+
+def ip(arguments: str, within: list[str] | None = None) -> None:
+    subprocess.run([*(within or []), "ip", *arguments.split()], check=True)
+
+
+class Server:
+    def __init__(self, number: int, name: str) -> None:
+        self.name, self.address, self.port = name, NODES[name]["address"], NODES[name]["port"]
+        self.process: subprocess.Popen[bytes] | None = None
+        self.is_signalled = self.is_paused = self.has_ended = False
+        shutil.copytree(HERE / "nodes" / name, RUN / name, symlinks=True)
+        (RUN / name / "etc").mkdir(exist_ok=True)
+        hosts = "".join(f"{node['address']} {other}\n" for other, node in NODES.items())
+        (RUN / name / "etc/hosts").unlink(missing_ok=True)
+        (RUN / name / "etc/hosts").write_text(f"127.0.0.1 localhost\n{hosts}")
+        # This process keeps the node's network while its server is down, and ends with the script.
+        command = ["unshare", "--net", "sh", "-c", "echo; exec cat"]
+        self.holder = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        if not (self.holder.stdout and self.holder.stdout.readline()):
+            raise OSError("a network namespace can't be made")
+        self.within = ["nsenter", f"--net=/proc/{self.holder.pid}/ns/net"]
+        ip(f"link add name node{number} type veth peer name eth0 netns {self.holder.pid}")
+        ip(f"link set dev node{number} master switch up")
+        for arguments in ("link set dev lo up", f"address add {self.address}/8 dev eth0", "link set dev eth0 up"):
+            ip(arguments, self.within)
+
+    def start(self) -> None:
+        if self.process and self.is_signalled:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                self.process.wait(ANSWER)
+        self.note_end()
+        self.send("KILL")
+        command = [*self.within, "unshare", "--mount", "--uts", sys.executable, __file__, "--become", self.name]
+        with (RUN / f"{self.name}.log").open("ab") as log:
+            self.process = subprocess.Popen(command, stdout=log, stderr=log, start_new_session=True)
+        self.is_signalled = self.is_paused = False
+
+    def await_port(self) -> None:
+        end = time.monotonic() + START
+        while self.port and self.process and self.process.poll() is None and time.monotonic() < end:
+            with contextlib.suppress(OSError), socket.create_connection((self.address, self.port), 1):
+                return
+            time.sleep(0.02)
+
+    def note_end(self) -> None:
+        if self.process and self.process.poll() == 125:
+            raise OSError(f"{self.name} can't be started: see {RUN / self.name}.log")
+        self.has_ended |= bool(self.process and not self.is_signalled and self.process.poll() is not None)
+
+    def send(self, name: str) -> None:
+        if self.process:
+            self.note_end()
+            self.is_signalled |= name in ("KILL", "TERM")
+            self.is_paused = name == "STOP"
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(self.process.pid, getattr(signal, f"SIG{name}"))
+            if name == "KILL":
+                self.process.wait()
+
+
+class Connection(threading.Thread):
+    """Sends each request once the one before has its answer, if that had one in the simulation."""
+
+    def __init__(self, node: str, port: int) -> None:
+        super().__init__(daemon=True)
+        self.node, self.address = node, (NODES[node]["address"], port)
+        self.steps: queue.Queue[dict[str, Any] | None] = queue.Queue()
+        self.expected, self.heard = b"", b""
+        self.has_answer = threading.Event()
+        self.start()
+
+    def run(self) -> None:
+        with contextlib.suppress(OSError), socket.create_connection(self.address, ANSWER) as line:
+            line.settimeout(None)
+            threading.Thread(target=self.listen, args=(line,), daemon=True).start()
+            while step := self.steps.get():
+                if step["bytes"]:
+                    self.has_answer.clear()
+                    line.sendall(step["bytes"].encode("latin-1"))
+                if step["answer"]:
+                    self.has_answer.wait(ANSWER)
+            # The rest of a long answer.
+            time.sleep(0.5)
+            line.shutdown(socket.SHUT_RDWR)
+
+    def listen(self, line: socket.socket) -> None:
+        with contextlib.suppress(OSError):
+            while data := line.recv(65536):
+                self.heard += data
+                self.has_answer.set()
+        self.has_answer.set()
+
+
+def values(data: bytes) -> list[str]:
+    """The requests whose values `data` has, also in Base64."""
+    decoded = re.sub(rb"[A-Za-z0-9+/]{43,}", lambda word: word[0] + b" " + base64.b64decode(word[0][:43] + b"="), data)
+    return list(dict.fromkeys(f"{int(it[:12], 16) - 1}.{int(it[12:], 16) - 1}" for it in VALUE.findall(decoded)))
+
+
+def make_steps(servers: dict[str, Server], connections: dict[int, Connection]) -> None:
+    last = 0.0
+    for index, step in enumerate(SCRIPT["steps"]):
+        time.sleep(step["at"] - last)
+        last, server = step["at"], servers.get(step.get("node", ""))
+        if step["do"] == "send":
+            if step["connection"] not in connections:
+                connections[step["connection"]] = Connection(step["node"], step["port"])
+            connections[step["connection"]].expected += step["answer"].encode("latin-1")
+            connections[step["connection"]].steps.put(step)
+        elif step["do"] == "close":
+            connections[step["connection"]].steps.put(None)
+        elif step["do"] == "settle":
+            time.sleep(ELECTION if len(servers) > 1 else 1)
+        elif step["do"] in ("cut", "heal"):
+            # Packets for a wrong hardware address vanish without an error.
+            peer = NODES[step["peer"]]["address"] if step["peer"] in NODES else CLIENT
+            change = f"replace {peer} lladdr 02:00:00:00:00:01 nud permanent" if step["do"] == "cut" else f"flush {peer} nud all"
+            ip(f"neighbour {change} dev {'eth0' if server else 'switch'}", server.within if server else None)
+        elif server and step["do"] == "signal":
+            server.send(step["signal"])
+        elif server:
+            server.start()
+            # Servers that start together may need each other.
+            if all(later["do"] != "start" for later in SCRIPT["steps"][index + 1 : index + 2]):
+                for one in servers.values():
+                    if one.process and not one.is_paused:
+                        one.await_port()
+        if step["do"] not in ("send", "close", "settle"):
+            print(f"{last:8.3f} s  {step['node']}: {step.get('signal', step['do'])} {step.get('peer', '')}", flush=True)
+
+
+def signs_shown(servers: dict[str, Server], connections: dict[int, Connection]) -> list[str]:
+    shown, signs = [], SCRIPT["signs"]
+    if signs["exit"]:
+        shown += [f"{name} has ended by itself" for name, server in servers.items() if server.has_ended]
+    for name in servers if signs["line"] else []:
+        log = RUN / f"{name}.log"
+        for line in log.read_text(errors="replace").splitlines() if log.exists() else []:
+            words = iter(re.split(r"[\W_]+", line))
+            if all(word in words for word in signs["line"][1].split()):
+                shown.append(f"{name} logs: {line[:300]}")
+                break
+    same = [values(one.heard) == values(one.expected) for one in connections.values()]
+    if signs["values"] and all(same) and any(values(one.expected) for one in connections.values()):
+        shown.append("every connection got the same values as in the failing run")
+    with (RUN / "answers.txt").open("w") as file:
+        for number, one in connections.items():
+            file.write(f"connection {number} to {one.node}\n  simulated: {one.expected!r}\n  real: {one.heard!r}\n")
+    return shown
+
+
+def reproduce() -> int:
+    shutil.rmtree(RUN, ignore_errors=True)
+    RUN.mkdir()
+    for arguments in ("link add name switch type bridge", f"address add {CLIENT}/8 dev switch", "link set dev switch up"):
+        ip(arguments)
+    servers = {name: Server(number, name) for number, name in enumerate(NODES)}
+    connections: dict[int, Connection] = {}
+    try:
+        running = [server for server in servers.values() if NODES[server.name]["is_up"]]
+        for server in running:
+            server.start()
+        for server in running:
+            server.await_port()
+        time.sleep(ELECTION if len(running) > 1 else 0)
+        make_steps(servers, connections)
+        for connection in connections.values():
+            connection.steps.put(None)
+        end = time.monotonic() + 3 * ANSWER
+        for connection in connections.values():
+            connection.join(max(0, end - time.monotonic()))
+    finally:
+        for server in servers.values():
+            server.send("KILL")
+    shown = signs_shown(servers, connections)
+    print("\n  ".join(["FAILS with real processes too:", *shown]) if shown else "The failure didn't show with real processes.")
+    print(f"Logs and answers are in {RUN}")
+    return 1 if shown else 0
+
+
+def main() -> int:
+    os.environ["PATH"] = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
+    if sys.argv[1:2] == ["--become"]:
+        become(sys.argv[2])
+    if sys.argv[1:] == ["--inside"]:
+        return reproduce()
+    private = ["unshare", "--map-root-user", "--net"]
+    subprocess.run([*private, "true"], check=True)
+    os.execvp(private[0], [*private, sys.executable, str(HERE / "reproduce.py"), "--inside"])
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except Exception:  # Python's own exit code would say that the failure has shown.
+        traceback.print_exc()
+        sys.exit(125 if sys.argv[1:2] == ["--become"] else 2)
