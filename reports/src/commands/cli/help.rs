@@ -17,7 +17,10 @@ const STARTS: [(&str, &str); 6] = [
 /// A command that isn't named here is listed under [`OTHERS`].
 const GROUPS: [(&str, &[&str]); 4] = [
     ("Test a pipeline, a cluster, a service or a flaky test", &["fuzz", "run", "import", "check", "merge"]),
-    ("Go from a seed to a fix", &["replay", "shrink", "explain", "report", "events", "inspect", "compare"]),
+    (
+        "Go from a seed to a fix",
+        &["replay", "shrink", "explain", "report", "events", "inspect", "export", "compare"],
+    ),
     ("Review a claim of P^N", &["review", "evidence", "calc"]),
     ("Check a pull request, or survey an application", &["survive", "init", "record"]),
 ];

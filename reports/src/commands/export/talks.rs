@@ -53,7 +53,8 @@ impl Talks {
         if payload == Payload::Open && is_of_caller {
             let port = addresses[1].port();
             // After the faults, an agent on each node reads what its replica holds.
-            let is_agent = from == to && at_ns >= self.healed_ns && self.all.iter().any(|talk| talk.port == port);
+            let is_agent =
+                from == to && at_ns >= self.healed_ns && self.all.iter().any(|talk| talk.port == port);
             // Those agents listen on a privileged port.
             if is_agent || self.clients.contains(&from) && port > 1 {
                 self.open.insert(stream, self.all.len());
