@@ -80,6 +80,9 @@ pub struct FuzzArgs {
     #[cfg(not(hogwash_lean))]
     #[arg(long, value_name = "OLD", requires = "sweep", conflicts_with = "variant")]
     pub from: Option<String>,
+    /// After a sweep's results, spend up to this time on the cause of each failure; 0s skips that [default: $HOGWASH_SHRINK_FOR, or 90s]
+    #[arg(long, value_name = "DURATION", requires = "sweep", value_parser = duration)]
+    pub shrink_for: Option<u64>,
     /// Run each plan or stored run, then vary its seed and its faults, and compare the rate of its failure with that before your change
     #[arg(long, requires = "scenarios", conflicts_with_all = ["sweep", "shard", "publish", "variant", "exclude", "errors_for", "check_determinism", "require_coverage", "junit"])]
     pub around: bool,
