@@ -8,6 +8,7 @@ use sim::fault::{Inject, SWEPT};
 use sim::history::{Down, Event, Fact, NodeIndex};
 use sim::plan::Plan;
 use sim::stack::listed_roles;
+use sim::suite::Runner;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How programs report `ENOSYS`.
@@ -35,7 +36,7 @@ pub(crate) struct RunErrors {
     is_disturbed: bool,
     /// The first command that failed before that.
     failed_command: Option<String>,
-    /// What the nodes say of their tests, in a run with stalls.
+    /// What the nodes say of their tests, in a run with stalls whose runner isn't known.
     summaries: Option<BTreeMap<NodeIndex, Summaries>>,
     /// Its time and reason.
     pub(crate) first: Option<(u64, String)>,
@@ -45,6 +46,10 @@ impl RunErrors {
     pub(crate) fn new(plan: &Plan) -> Self {
         // A sweep has seen a leader without its faults, so these may be why there is none.
         let told = plan.faults.iter().filter(|fault| !fault.name.starts_with(SWEPT));
+        let runners =
+            Vec::from_iter(plan.nodes.iter().filter_map(|node| Runner::of(&plan.settings, &node.role)));
+        let has_stalls = plan.faults.iter().any(|fault| matches!(fault.inject, Inject::Stall(_)));
+        let has_summaries = runners.contains(&Runner::ExitCode) || runners.is_empty() && has_stalls;
         Self {
             names: Names::of(plan),
             formation: Formation::new(plan),
@@ -55,11 +60,7 @@ impl RunErrors {
             commands: plan.faults.iter().map(|fault| matches!(fault.inject, Inject::Command(_))).collect(),
             is_disturbed: false,
             failed_command: None,
-            summaries: plan
-                .faults
-                .iter()
-                .any(|fault| matches!(fault.inject, Inject::Stall(_)))
-                .then(BTreeMap::new),
+            summaries: has_summaries.then(BTreeMap::new),
             first: None,
         }
     }

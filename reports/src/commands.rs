@@ -48,6 +48,9 @@ pub(crate) mod survive;
 #[cfg(live)]
 mod serve;
 
+#[cfg(not(live))]
+pub(crate) use fuzz::move_store;
+
 use crate::cli::{Cli, Verb};
 use crate::exit::Exit;
 use crate::program::Program;

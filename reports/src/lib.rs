@@ -83,6 +83,8 @@ pub fn main_serving(stack: impl Stack, served: &'static [(&'static str, u32)]) -
     end_quietly_with_the_reader();
     let cli = cli::Cli::parse_from(arguments());
     #[cfg(not(live))]
+    let cli = commands::move_store(cli);
+    #[cfg(not(live))]
     let window = match &cli.verb {
         Some(cli::Verb::Replay(arguments)) => arguments.log.clone(),
         _ => None,

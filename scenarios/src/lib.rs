@@ -127,6 +127,9 @@ pub mod shrink;
 pub mod statics;
 pub mod store;
 mod stratified;
+#[cfg(not(live))]
+#[doc(hidden)]
+pub mod suite;
 pub mod target;
 #[cfg(not(live))]
 pub mod trunk;

@@ -226,7 +226,10 @@ fn apply(
             invariants::accepted::check(value).map_err(wrong)?;
         }
         check_role(stack, name, value, base)?;
-        settings.insert(name.to_owned(), value.clone());
+        // A suite keeps the variables that it has of its caller.
+        let suite = name.strip_suffix(".env").filter(|role| sim::suite::Runner::of(base, role).is_some());
+        let kept = suite.and(base.get(name)).map_or(String::new(), |variables| format!("{variables} "));
+        settings.insert(name.to_owned(), kept + value);
     }
     Ok(())
 }

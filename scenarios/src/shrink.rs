@@ -12,7 +12,7 @@ mod early;
 mod gates;
 mod pace;
 mod passes;
-mod stalls;
+pub(crate) mod stalls;
 mod tester;
 
 pub use pace::work;

@@ -17,6 +17,9 @@ pub struct Stall {
     pub longest_ns: u64,
     /// Whether atomic instructions are sites. That changes the code in memory.
     pub atomics: bool,
+    /// Whether all threads of a node are held together, as on a slow machine.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub together: bool,
     /// The only stalls, as [`Pick::list`](crate::fault::stalls::Pick::list) reads them; empty if the seed chooses.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub only: String,
@@ -28,6 +31,13 @@ pub(crate) const LONGEST_NS: u64 = 16_000_000;
 impl Stall {
     /// The fault with its defaults.
     pub fn on(nodes: Vec<String>) -> Self {
-        Self { nodes, share: SHARE, longest_ns: LONGEST_NS, atomics: true, only: String::new() }
+        Self {
+            nodes,
+            share: SHARE,
+            longest_ns: LONGEST_NS,
+            atomics: true,
+            together: false,
+            only: String::new(),
+        }
     }
 }

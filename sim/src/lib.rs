@@ -53,6 +53,7 @@ pub mod rng;
 pub mod rpc;
 pub mod secrets;
 pub mod stack;
+pub mod suite;
 pub mod text;
 #[cfg(not(live))]
 pub mod trace;

@@ -4,7 +4,9 @@
 mod around;
 mod failures;
 mod lines;
-mod test_program;
+mod suite;
+
+pub(crate) use suite::move_store;
 
 use crate::batch::selection::{self, Selection};
 use crate::batch::{exercised, remote};
@@ -35,7 +37,12 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     if arguments.around {
         return around::around(program, arguments);
     }
-    let selection = select(program, arguments)?;
+    let suites =
+        (!arguments.program.is_empty()).then(|| suite::Suites::build(program, arguments)).transpose()?;
+    if let Some(suites) = suites.as_ref().filter(|suites| suites.has_verdicts()) {
+        return suites.fuzz();
+    }
+    let selection = select(program, arguments, suites.as_ref())?;
     let started = started(arguments, &selection)?;
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;
     show_software(program, &batch);
@@ -84,6 +91,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         sweeps: &sweeps,
     };
     let finished = finish(program, &summary, &how)?;
+    suites.iter().try_for_each(|suites| suites.explain(&summary))?;
     if let Some(url) = &arguments.publish {
         let files = remote::publish(&program.common.store, url)?;
         eprintln!("{} of this store are in {url} now", counted(files, "file"));
@@ -121,11 +129,10 @@ fn show_software(program: &Program, batch: &Batch) {
     }
 }
 
-fn select(program: &Program, arguments: &FuzzArgs) -> Result<Selection> {
+fn select(program: &Program, arguments: &FuzzArgs, suites: Option<&suite::Suites<'_>>) -> Result<Selection> {
     let import = |word: &str| crate::compose::scenario(program, word, !arguments.sweep);
-    if !arguments.program.is_empty() {
-        let file = test_program::scenario(&arguments.program, &program.store())?;
-        let selection = selection::select(program.stack.as_ref(), &[file], &[], import)?;
+    if let Some(suites) = suites {
+        let selection = selection::select(program.stack.as_ref(), &suites.files(), &[], import)?;
         return Ok(Selection { regressions: Vec::new(), unreadable: Vec::new(), ..selection });
     }
     let wanted =
@@ -143,22 +150,17 @@ fn select(program: &Program, arguments: &FuzzArgs) -> Result<Selection> {
     Ok(selection)
 }
 
-fn overrides(arguments: &FuzzArgs) -> Vec<(String, String)> {
-    let stalls = arguments.stalls.then(|| (sim::fault::stalls::KEY.to_owned(), "on".to_owned()));
-    stalls.into_iter().chain(crate::cli::runs::overrides(&arguments.set, arguments.errors_for)).collect()
-}
-
 fn started(arguments: &FuzzArgs, selection: &Selection) -> Result<Started> {
     let seed_of_commit = arguments.seed_from_commit.as_deref().map(fuzz::seed_of_commit);
     Ok(Started {
         files: selection.files.clone(),
-        set: overrides(arguments),
+        set: arguments.overrides(),
         seed_of_commit: seed_of_commit.transpose().map_err(anyhow::Error::msg)?,
         commit: reproduce::commit().map(str::to_owned),
         open: selection.scenarios.iter().flat_map(|one| &one.faults).any(|fault| fault.harm.kind().is_none()),
         unreadable: selection.unreadable.clone(),
         arguments: std::env::args().skip(1).collect(),
-        program: test_program::portable(&arguments.program),
+        program: suite::portable(&arguments.program),
     })
 }
 
@@ -184,7 +186,7 @@ fn batch(
         base: seed_of_commit.unwrap_or(arguments.base),
         seeds: arguments.seeds,
         shard: arguments.shard,
-        overrides: overrides(arguments),
+        overrides: arguments.overrides(),
         jobs: program.jobs(arguments.jobs),
         time_limit: arguments.time_limit.map(Duration::from_nanos),
         budget: program.budget(),

@@ -167,7 +167,7 @@ impl Stall {
     }
 }
 
-fn shortened(mut frame: Frame) -> Frame {
+pub(crate) fn shortened(mut frame: Frame) -> Frame {
     if let Some((end, _)) = frame.function.char_indices().nth(NAME_CHARS_MAX) {
         frame.function.replace_range(end.., "…");
     }
@@ -214,7 +214,7 @@ fn on_host(plan: &Plan, role: &str, path: &str) -> Option<PathBuf> {
 }
 
 /// `frame` with its line, after the calls that are inlined there.
-fn with_lines(plan: &Plan, role: &str, mut frame: Frame) -> Vec<Frame> {
+pub(crate) fn with_lines(plan: &Plan, role: &str, mut frame: Frame) -> Vec<Frame> {
     let is_code = frame.line == 0 && frame.file.starts_with('/');
     let ask = |file: PathBuf| {
         output(Command::new("addr2line").args(["-Cfi", "-e"]).arg(file).arg(format!("{:#x}", frame.offset)))

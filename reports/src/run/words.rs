@@ -151,7 +151,7 @@ pub(crate) fn sentence_with(fact: &Fact, values: &Values) -> String {
         }
         Fact::Lead { ballot, .. } => format!("becomes leader (ballot {ballot})"),
         Fact::Follow {} => "doesn't lead".to_owned(),
-        Fact::Stall { .. } | Fact::Resume { .. } => of_stalls(fact),
+        Fact::Stall { .. } | Fact::Resume { .. } | Fact::Test { .. } | Fact::Waiter { .. } => of_stalls(fact),
         Fact::Killed { process, signal } => format!("process {process} is killed by {signal}"),
         Fact::Await { program, port } => format!("waits until {program} answers on port {port}"),
         Fact::Ready { program, port } => format!("{program} answers on port {port}"),
@@ -167,14 +167,21 @@ pub(crate) fn sentence_with(fact: &Fact, values: &Values) -> String {
 }
 
 fn of_stalls(fact: &Fact) -> String {
+    let place = |stack: &str| {
+        let frames = sim::fault::stalls::Frame::list(stack);
+        let frames = Vec::from_iter(frames.iter().take(3).map(ToString::to_string)).join(" from ");
+        if frames.is_empty() { frames } else { format!(", in {frames}") }
+    };
     match fact {
         Fact::Stall { thread, name, length_ns, moment, stack, .. } => {
-            let frames = sim::fault::stalls::Frame::list(stack);
-            let frames = Vec::from_iter(frames.iter().take(3).map(ToString::to_string)).join(" from ");
-            format!(
-                "thread {thread} ({name}) is held for {} {moment}, in {frames}",
-                sim::duration_text::readable(*length_ns)
-            )
+            let length = sim::duration_text::readable(*length_ns);
+            format!("thread {thread} ({name}) is held for {length} {moment}{}", place(stack))
+        }
+        Fact::Waiter { thread, wait, stack } => format!("{thread} {wait}{}", place(stack)),
+        Fact::Test { name, step, detail } => {
+            let verb = sim::suite::Step::named(step).map_or(step.as_str(), |step| step.verb());
+            let why = detail.lines().next().map_or(String::new(), |line| format!(": {line}"));
+            format!("the test `{name}` {verb}{why}")
         }
         Fact::Resume { thread, others, .. } if others.is_empty() => format!("thread {thread} runs again"),
         Fact::Resume { thread, others, .. } => {

@@ -103,6 +103,8 @@ mod skip;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod stalls;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod suites;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod survive;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod sweeps;

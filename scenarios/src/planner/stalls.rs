@@ -6,6 +6,7 @@ use sim::fault::stalls::{KEY, MODES};
 use sim::fault::{Fault, Inject, Member, Stall, WHERE_IT_HAPPENED};
 use sim::plan::Plan;
 use sim::stack::program_roles;
+use sim::suite::{LONGEST_PAUSE, PAUSE_DEFAULT, Runner, SeedKind};
 use std::collections::{BTreeMap, BTreeSet};
 
 const OFF: &str = MODES[0];
@@ -46,8 +47,35 @@ pub(super) fn set_all(
     Ok(())
 }
 
+/// Gives each suite whose role doesn't say how it stalls what the [kind](SeedKind) of the seed has.
+fn vary_suites(plan: &mut Plan) {
+    let is_open =
+        |role: &&str| Runner::of(&plan.settings, role).is_some() && !plan.settings.contains_key(&key(role));
+    for role in Vec::from_iter(program_roles(&plan.settings).filter(is_open).map(str::to_owned)) {
+        let kind = SeedKind::of(plan.seed);
+        plan.settings.insert(key(&role), if kind == SeedKind::Stalls { ON } else { OFF }.to_owned());
+        let longest =
+            plan.settings.get(&format!("{role}.{LONGEST_PAUSE}")).map_or(PAUSE_DEFAULT, String::as_str);
+        if let (SeedKind::Pauses, Ok(longest_ns @ 1..)) = (kind, sim::duration_text::parse(longest)) {
+            let nodes = plan.nodes.iter().filter(|node| node.role == role).map(|node| node.name.clone());
+            let mut stall = Stall::on(nodes.collect());
+            (stall.together, stall.longest_ns) = (true, longest_ns);
+            let (name, inject) = (format!("pauses-of-{role}"), Inject::Stall(stall));
+            plan.faults.push(Fault {
+                name,
+                start_ns: 0,
+                end_ns: plan.duration_ns,
+                after: None,
+                shared: None,
+                inject,
+            });
+        }
+    }
+}
+
 /// Adds the fault of the roles with `stalls = "on"`, and [prepares](prepare) all nodes that may stall.
 pub(super) fn complete(plan: &mut Plan) {
+    vary_suites(plan);
     let on =
         plan.nodes.iter().filter(|node| plan.settings.get(&key(&node.role)).is_some_and(|mode| mode == ON));
     let nodes = Vec::from_iter(on.map(|node| node.name.clone()));
@@ -75,7 +103,8 @@ pub(super) fn complete(plan: &mut Plan) {
 
 /// Gives probes and cores to the programs that a stall of `plan` may hit.
 pub(crate) fn prepare(plan: &mut Plan) {
-    let stalls = plan.faults.iter().filter(|fault| matches!(fault.inject, Inject::Stall(_)));
+    let stalls =
+        plan.faults.iter().filter(|fault| matches!(&fault.inject, Inject::Stall(stall) if !stall.together));
     let targets = BTreeSet::from_iter(stalls.flat_map(|fault| fault.inject.targets()));
     let programs = BTreeSet::from_iter(program_roles(&plan.settings).map(str::to_owned));
     for node in plan.nodes.iter_mut().filter(|node| programs.contains(&node.role)) {

@@ -73,10 +73,10 @@ impl Search<'_, '_> {
         if self.fails(&[]) {
             return Some(Vec::new());
         }
-        let all = self.made(self.plan).filter(|all| self.fails(all))?;
-        let start = self.shortest_start(all);
-        let aimed = self.one_of_last_site(&start).unwrap_or(start);
-        Some(self.without_parts(aimed))
+        let all = self.made_by(self.plan).filter(|all| self.fails(all))?;
+        let are_pauses =
+            matches!(&self.plan.faults[self.fault].inject, Inject::Stall(stall) if stall.together);
+        Some(fewest_picks(self, all, are_pauses))
     }
 
     fn with(&self, picks: &[Pick]) -> Plan {
@@ -87,64 +87,89 @@ impl Search<'_, '_> {
         plan
     }
 
-    fn first(&mut self, lists: &[Vec<Pick>]) -> Option<Vec<Pick>> {
-        let plans = Vec::from_iter(lists.iter().map(|picks| self.with(picks)));
-        self.tester.first(&plans).map(|index| lists[index].clone())
-    }
-
-    fn fails(&mut self, picks: &[Pick]) -> bool {
-        self.first(&[picks.to_vec()]).is_some()
-    }
-
     /// The stalls that a run of `plan` has, in their order.
-    fn made(&self, plan: &Plan) -> Option<Vec<Pick>> {
+    fn made_by(&self, plan: &Plan) -> Option<Vec<Pick>> {
         let nodes = plan.nodes.iter().map(|node| node.name.clone()).collect();
         let made = Made { fault: self.fault, nodes, picks: Arc::default() };
         self.pace.run(plan, self.stack, Sandbox::default(), vec![Box::new(made.clone())])?;
         Some(std::mem::take(&mut made.picks.lock().unwrap_or_else(PoisonError::into_inner)))
     }
+}
 
-    /// A start of `picks` that fails, and doesn't without its last one.
-    fn shortest_start(&mut self, mut picks: Vec<Pick>) -> Vec<Pick> {
-        let mut holds = 0;
-        while picks.len() - holds > 1 {
-            let middle = usize::midpoint(holds, picks.len());
-            if self.fails(&picks[..middle]) {
-                picks.truncate(middle);
-            } else {
-                holds = middle;
-            }
-        }
-        picks
+impl Lists for Search<'_, '_> {
+    fn first(&mut self, lists: &[Vec<Pick>]) -> Option<usize> {
+        let plans = Vec::from_iter(lists.iter().map(|picks| self.with(picks)));
+        self.tester.first(&plans)
     }
 
-    /// Fewer stalls than `picks` that fail, all at the site of its last one.
-    fn one_of_last_site(&mut self, picks: &[Pick]) -> Option<Vec<Pick>> {
-        let last = picks.last().filter(|_| picks.len() > 1)?;
-        if self.fails(std::slice::from_ref(last)) {
-            return Some(vec![last.clone()]);
-        }
-        let at = |visit| Pick::new(&last.node, last.site, visit, last.length_ns);
-        let each = self.made(&self.with(&Vec::from_iter((1..=VISITS).map(at))))?;
-        let start = self.fails(&each).then(|| self.shortest_start(each.clone()));
-        let singles = start.iter().filter_map(|start| start.last()).chain(&each).take(ALONE_MAX);
-        let singles = Vec::from_iter(singles.map(|pick| vec![pick.clone()]));
-        self.first(&singles).or(start.filter(|start| start.len() < picks.len()))
+    fn made(&mut self, picks: &[Pick]) -> Option<Vec<Pick>> {
+        self.made_by(&self.with(picks))
     }
+}
 
-    /// Leaves out each half, each quarter and so on, and all that no longer happens then.
-    fn without_parts(&mut self, mut picks: Vec<Pick>) -> Vec<Pick> {
-        let mut size = picks.len().div_ceil(2);
-        while picks.len() > 1 && picks.len().div_ceil(size) <= PARTS_MAX {
-            let without =
-                |start: usize| [&picks[..start], &picks[(start + size).min(picks.len())..]].concat();
-            match self.first(&Vec::from_iter((0..picks.len()).step_by(size).map(without))) {
-                Some(fewer) => picks = self.made(&self.with(&fewer)).unwrap_or(fewer),
-                None if size == 1 => break,
-                None => size = size.div_ceil(2),
-            }
-            size = size.min(picks.len().div_ceil(2)).max(1);
-        }
-        picks
+/// Runs a plan with other lists of stalls.
+pub(crate) trait Lists {
+    /// The index of the first of `lists` with which it still fails.
+    fn first(&mut self, lists: &[Vec<Pick>]) -> Option<usize>;
+
+    /// The stalls that happen with the list `picks`, in their order.
+    fn made(&mut self, picks: &[Pick]) -> Option<Vec<Pick>>;
+
+    fn fails(&mut self, picks: &[Pick]) -> bool {
+        self.first(&[picks.to_vec()]).is_some()
     }
+}
+
+/// As few stalls as fail, if `all` do, and none don't. Pauses are few, and have no site in the code.
+pub(crate) fn fewest_picks(lists: &mut impl Lists, all: Vec<Pick>, are_pauses: bool) -> Vec<Pick> {
+    let start = shortest_start(lists, all);
+    let aimed = match start.last().filter(|_| start.len() > 1) {
+        Some(last) if lists.fails(std::slice::from_ref(last)) => Some(vec![last.clone()]),
+        Some(last) if !are_pauses => at_site_of(lists, last, start.len()),
+        _ => None,
+    };
+    without_parts(lists, aimed.unwrap_or(start))
+}
+
+fn first_of(lists: &mut impl Lists, mut all: Vec<Vec<Pick>>) -> Option<Vec<Pick>> {
+    lists.first(&all).map(|index| all.swap_remove(index))
+}
+
+/// A start of `picks` that fails, and doesn't without its last one.
+fn shortest_start(lists: &mut impl Lists, mut picks: Vec<Pick>) -> Vec<Pick> {
+    let mut holds = 0;
+    while picks.len() - holds > 1 {
+        let middle = usize::midpoint(holds, picks.len());
+        if lists.fails(&picks[..middle]) {
+            picks.truncate(middle);
+        } else {
+            holds = middle;
+        }
+    }
+    picks
+}
+
+/// Fewer than `count` stalls that fail, all at the site of `last`.
+fn at_site_of(lists: &mut impl Lists, last: &Pick, count: usize) -> Option<Vec<Pick>> {
+    let at = |visit| Pick::new(&last.node, last.site, visit, last.length_ns);
+    let each = lists.made(&Vec::from_iter((1..=VISITS).map(at)))?;
+    let start = lists.fails(&each).then(|| shortest_start(lists, each.clone()));
+    let singles = start.iter().filter_map(|start| start.last()).chain(&each).take(ALONE_MAX);
+    let singles = Vec::from_iter(singles.map(|pick| vec![pick.clone()]));
+    first_of(lists, singles).or(start.filter(|start| start.len() < count))
+}
+
+/// Leaves out each half, each quarter and so on, and all that no longer happens then.
+fn without_parts(lists: &mut impl Lists, mut picks: Vec<Pick>) -> Vec<Pick> {
+    let mut size = picks.len().div_ceil(2);
+    while picks.len() > 1 && picks.len().div_ceil(size) <= PARTS_MAX {
+        let without = |start: usize| [&picks[..start], &picks[(start + size).min(picks.len())..]].concat();
+        match first_of(lists, Vec::from_iter((0..picks.len()).step_by(size).map(without))) {
+            Some(fewer) => picks = lists.made(&fewer).unwrap_or(fewer),
+            None if size == 1 => break,
+            None => size = size.div_ceil(2),
+        }
+        size = size.min(picks.len().div_ceil(2)).max(1);
+    }
+    picks
 }

@@ -80,6 +80,37 @@ pub fn check_start(program: &Program) -> Result<(), Refusal> {
     check(&program.command)
 }
 
+/// No program runs here, so none has tests.
+#[cfg(not(live))]
+pub(crate) mod suites {
+    use crate::suites::Waiter;
+    use sim::fault::stalls::Frame;
+
+    /// Does nothing.
+    pub fn begin_test(_: &str) {}
+
+    /// Does nothing.
+    pub fn hold_printer(_: std::time::Duration) {}
+
+    /// Does nothing.
+    pub fn signal_handlers(_: i32) {}
+
+    /// None.
+    pub fn printer() -> Vec<Frame> {
+        Vec::new()
+    }
+
+    /// None.
+    pub fn goroutines() -> Vec<u64> {
+        Vec::new()
+    }
+
+    /// None.
+    pub fn waiters() -> Vec<Waiter> {
+        Vec::new()
+    }
+}
+
 /// No program runs here, so nothing is inside one.
 #[cfg(not(live))]
 pub mod inside {

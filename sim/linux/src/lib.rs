@@ -30,6 +30,8 @@ mod refusal;
 mod signal;
 #[cfg(not(live))]
 pub mod stacks;
+#[cfg(not(live))]
+pub mod suites;
 
 #[cfg(not(all(target_os = "linux", target_arch = "x86_64", not(live))))]
 use elsewhere as machine;
@@ -103,6 +105,8 @@ pub struct Program {
     pub has_stall_probes: bool,
     /// Whether it is to end by itself, as a test does. Stalls may then take more CPU time.
     pub runs_once: bool,
+    /// Whether it says when each of its tests [begins](suites::begin_test). Its threads stall only from then on.
+    pub reports_tests: bool,
     /// Whether it is kept from seeing where the host has its programs, and how long the host's `PATH` is.
     pub is_portable: bool,
     /// What its computing costs; by default nothing.

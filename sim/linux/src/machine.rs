@@ -25,6 +25,7 @@ mod pseudo;
 mod requirements;
 mod stacks;
 mod stalls;
+pub(crate) mod suites;
 mod system;
 mod time;
 mod wait;
@@ -106,6 +107,7 @@ async fn live(
     let host = Rc::new(Host::new(names, me, say, disk, &program)?);
     host.stalls.has_probes.set(has_probes);
     host.stalls.runs_once.set(program.runs_once);
+    host.stalls.reports_tests.set(program.reports_tests);
     let running = Running(host.clone());
     inspect::note(&host, &program);
     host.costs.start().await;

@@ -3,6 +3,7 @@
 use sim::description::{DUTY, Duty, FAILOVER, Failover, GIVES_UP_AFTER, KIND, Kind, MAY_FAIL, ONCE, PRODUCT};
 use sim::fs::FileSystem;
 use sim::stack::{ALLOW_PANICS, CLUSTER, FILE_SYSTEM, FILES, IMAGE, RESTART, RUN, Setting, SettingKind};
+use sim::suite;
 
 /// The key with the top of a program's project.
 pub(crate) const CHECKOUT: &str = "checkout";
@@ -268,6 +269,24 @@ pub(crate) const PROGRAM: &[Setting] = &[
         sim::fault::stalls::KEY,
         "`on`: its threads stall for the whole run. `ready`, which a fault `stall` sets: Python and the JVM load their probes, and a node with one core gets four. `off`, if it is written, prevents both",
         &sim::fault::stalls::MODES,
+    ),
+    Setting::choice(
+        suite::RUNNER,
+        "how its program reports each of its tests; with `exit-code`, the program is one test. Unless `stalls` is set, each seed then is plain, or has pauses or stalls",
+        &suite::Runner::WORDS,
+    ),
+    text(suite::TESTS, "with `runner`: the only tests to run, one on each line"),
+    text(suite::SKIP_TESTS, "with `runner`: the tests to leave out, one on each line"),
+    Setting {
+        name: suite::LEAKS,
+        why: "with the runner `go`: whether a test fails if it leaves a goroutine that waits for a channel or a lock",
+        default: "false",
+        kind: SettingKind::Flag,
+    },
+    duration(
+        suite::LONGEST_PAUSE,
+        suite::PAUSE_DEFAULT,
+        "with `runner`: the longest time for which seeds pause all its threads, as a slow machine does; 0s: never",
     ),
     text("texts", "small files on its disk, such as secrets: a table of their content by path"),
     text(

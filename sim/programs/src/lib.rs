@@ -61,6 +61,8 @@ mod skip;
 mod stack;
 #[cfg(not(live))]
 mod starts;
+#[cfg(not(live))]
+mod suites;
 
 pub use clients;
 pub use cluster;

@@ -1163,6 +1163,24 @@ facts! {
         reason: String
     }
 
+    /// A test of a program's suite begins or ends.
+    Test = 239 "test" {
+        /// Its name, as its runner has it.
+        name: String,
+        /// The word of a [`Step`](crate::suite::Step), such as `begin`, `pass` or `fail`.
+        step: String,
+        /// Why it failed or was skipped. The first line says the most.
+        detail: String
+    }
+    /// A thread or goroutine waits while a test hangs, or was left behind by it. The test's end follows.
+    Waiter = 238 "waiter" {
+        /// Such as `goroutine 7`.
+        thread: String,
+        /// What it does, such as `receives from a channel`.
+        wait: String,
+        /// Its calls: see [`Frame`](crate::fault::stalls::Frame).
+        stack: String
+    }
     /// A client checked a condition of its own.
     Check = 122 "check" {
         /// The condition, without ids and numbers, such as `each order is charged once`.

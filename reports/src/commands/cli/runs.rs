@@ -82,9 +82,18 @@ pub struct FuzzArgs {
     /// Hold the threads of all programs for moments, to find races between them; the same as --set stalls=on
     #[arg(long, conflicts_with = "around")]
     pub stalls: bool,
-    /// A test program with its arguments, to run under stalls without a scenario; its exit code is the verdict
-    #[arg(last = true, value_name = "PROGRAM", conflicts_with_all = ["scenarios", "variant"])]
+    /// The command that runs your tests, such as `go test ./...`, `cargo test`, `pytest`, `mvn test` or `node --test`; any other program is judged by its exit code
+    #[arg(last = true, value_name = "COMMAND", conflicts_with_all = ["scenarios", "variant"])]
     pub program: Vec<String>,
+    /// Run only this test of the command
+    #[arg(long, value_name = "NAME", requires = "program", conflicts_with_all = ["shard", "publish", "require_coverage"])]
+    pub test: Vec<String>,
+    /// Leave out this test of the command
+    #[arg(long, value_name = "NAME", requires = "program", conflicts_with_all = ["shard", "publish", "require_coverage"])]
+    pub skip: Vec<String>,
+    /// Fail a test of Go that leaves a goroutine blocked on a channel or a lock
+    #[arg(long, requires = "program")]
+    pub leaks: bool,
     /// Seeds per scenario; with --sweep, each is a whole sweep, and the default is 1; with --around, the variations: 36 by default, and up to three times as many for a rare failure
     #[arg(
         long,
@@ -123,7 +132,7 @@ pub struct FuzzArgs {
     /// Fail (exit 1) if a coverage mark of the service was never reached
     #[arg(long)]
     pub require_coverage: bool,
-    /// Write a JUnit file with a case for each run
+    /// Write a JUnit file with a case for each run, or for each test of the command
     #[arg(long, value_name = "FILE")]
     pub junit: Option<PathBuf>,
     /// Fail (exit 5) if runs were left out or undecided, or a fault or law was never tested
@@ -132,6 +141,18 @@ pub struct FuzzArgs {
     /// Copy the results to this folder of an object store, and continue from those already there: file:///… or s3://…
     #[arg(long, value_name = "URL")]
     pub publish: Option<String>,
+}
+
+#[cfg(not(live))]
+impl FuzzArgs {
+    /// The settings that its flags stand for.
+    pub(crate) fn overrides(&self) -> Vec<(String, String)> {
+        let stalls = self.stalls.then(|| (sim::fault::stalls::KEY.to_owned(), "on".to_owned()));
+        let leaks = self
+            .leaks
+            .then(|| (format!("{}.{}", scenarios::suite::ROLE, sim::suite::LEAKS), "true".to_owned()));
+        stalls.into_iter().chain(leaks).chain(overrides(&self.set, self.errors_for)).collect()
+    }
 }
 
 /// The arguments of `fuzz` without any flag.

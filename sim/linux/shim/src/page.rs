@@ -185,6 +185,8 @@ pub struct Slot {
     pub result: i64,
     /// The instruction and stack pointers at the last call that was intercepted.
     pub caller: [u64; 2],
+    /// The instruction, stack and frame pointers at its last call, also one that libc has made.
+    pub registers: [u64; 3],
     /// The simulated ids of the thread and its process.
     pub thread: i32,
     pub process: i32,
@@ -331,6 +333,8 @@ pub struct Page {
     pub ahead_ns: u64,
     /// The least time that a read of the wall clock takes.
     pub wall_read_ns: u64,
+    /// The same for the other clocks.
+    pub clock_read_ns: u64,
     /// The state of the random numbers for the clock's jitter.
     pub jitter: u64,
     /// The measured time between two reads of the clock in a long loop, or 0.

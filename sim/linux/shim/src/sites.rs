@@ -39,6 +39,9 @@ pub fn here() -> Registers {
 pub unsafe fn around(number: i64, registers: Registers, make: impl FnOnce() -> isize) -> isize {
     unsafe {
         at_call(site::BEFORE_CALL, number, registers);
+        if (*own()).attached {
+            (*slot()).registers = registers;
+        }
         let result = make();
         at_call(site::AFTER_CALL, number, registers);
         result

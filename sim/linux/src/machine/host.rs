@@ -108,7 +108,8 @@ impl Host {
         let changes = Arc::new(Changes::default());
         let costs = Account::new(program.computing.clone(), &names[me]);
         shared.with(|page| page.jitter = sim::node::stream("jitter").next_u64());
-        shared.with(|page| page.wall_read_ns = program.wall_read_ns);
+        let clock_read_ns = if program.reports_tests { super::suites::CLOCK_READ_NS } else { 0 };
+        shared.with(|page| (page.wall_read_ns, page.clock_read_ns) = (program.wall_read_ns, clock_read_ns));
         let host = Self {
             costs,
             shared,

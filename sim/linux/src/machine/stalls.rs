@@ -9,6 +9,7 @@ mod code;
 mod company;
 mod meanwhile;
 mod modules;
+mod pauses;
 mod probes;
 mod style;
 mod traps;
@@ -36,6 +37,8 @@ use std::time::Duration;
 /// The number of the program's own frames that tell sites apart, and that a stall records.
 const CONTEXT: usize = 4;
 const RECORDED: usize = 12;
+/// A test's own line may be far from the site.
+const RECORDED_OF_TEST: usize = 32;
 
 /// What a host knows of stalls.
 #[derive(Default)]
@@ -43,6 +46,12 @@ pub(crate) struct OfHost {
     /// Whether its programs got the probes.
     pub(crate) has_probes: Cell<bool>,
     pub(crate) runs_once: Cell<bool>,
+    pub(crate) reports_tests: Cell<bool>,
+    /// A hash of the name of the test that began last.
+    test: Cell<Option<u32>>,
+    pauses: RefCell<pauses::Pauses>,
+    /// The slot of a thread that is to wait before its next turn, and for how long.
+    pub(super) lingerer: Cell<Option<(usize, Duration)>>,
     /// That of the active fault.
     chooser: RefCell<Option<Rc<Chooser>>>,
     /// Set while a thread is held.
@@ -100,9 +109,25 @@ impl Host {
         }
     }
 
+    /// The fault `stall`, unless a suite has yet to begin its first test.
+    fn active_fault(&self) -> Option<std::sync::Arc<stalls::Active>> {
+        stalls::active().filter(|_| !self.stalls.reports_tests.get() || self.stalls.test.get().is_some())
+    }
+
+    /// Gives the test `name` the stalls that it would have as the program's first.
+    pub(super) fn begin_test(&self, name: &str) {
+        let test = hash_text(name);
+        self.stalls.test.set(Some(test));
+        self.stalls.pauses.borrow_mut().begin_test();
+        if let Some(chooser) = self.follow_fault() {
+            chooser.begin_test(test);
+            self.shared.with(|page| page.sites.skips.fill(0));
+        }
+    }
+
     /// Notices that a fault has begun or ended.
     fn follow_fault(&self) -> Option<Rc<Chooser>> {
-        let (active, known) = (stalls::active(), self.chooser());
+        let (active, known) = (self.active_fault().filter(|active| !active.stall.together), self.chooser());
         if active.as_ref().map(|active| active.key) == known.as_ref().map(|known| known.active.key) {
             return known;
         }
@@ -213,9 +238,14 @@ impl Thread {
     }
 
     fn plan_stall(&self, chosen: Chosen, moment: String, registers: [u64; 3]) {
-        let callers = self.callers(registers, RECORDED);
-        let frames = callers.iter().flat_map(|caller| caller.frames(self.process.pid.get())).collect();
-        self.stalls.next.set(Some(Stall { chosen, moment, frames }));
+        self.stalls.next.set(Some(Stall { chosen, moment, frames: self.frames(registers) }));
+    }
+
+    /// Its calls, if it has these instruction, stack and frame pointers.
+    pub(super) fn frames(&self, registers: [u64; 3]) -> Vec<Frame> {
+        let wanted = if self.process.host.stalls.reports_tests.get() { RECORDED_OF_TEST } else { RECORDED };
+        let callers = self.callers(registers, wanted);
+        callers.iter().flat_map(|caller| caller.frames(self.process.pid.get())).collect()
     }
 
     /// Answers `notice::STALLED`.

@@ -3,7 +3,7 @@
 use super::{boot, container};
 use crate::probe::{LIVENESS, Probe};
 use crate::starts::Start;
-use crate::{End, Line, Program, facts, health, rehearsal};
+use crate::{End, Program, facts, health, rehearsal};
 use sim::history::{Fact, ProgramEnd};
 use sim::stack::{Deployment, Process, RESTART};
 use sim::{node, time};
@@ -54,8 +54,8 @@ pub(super) async fn run(program: Program, process: Process) {
         .position(|name| *name == process.node.name)
         .expect("a process runs on a node of its deployment");
     let program = Program { computing: crate::costs::computing(deployment, role), ..program };
-    let end = crate::run(program, names, me, |line| {
-        let (Line::Output(text) | Line::Error(text)) = line;
+    let suite = crate::suites::Suite::of(deployment, role);
+    let end = crate::suites::run(suite, program, names, me, |text| {
         health::hear(text);
         facts::record(text);
     });

@@ -6,6 +6,7 @@ use crate::command::{self, Target};
 use crate::keys::{CHECKOUT, DIGEST, ENTRYPOINT, HOSTNAME};
 use crate::known_products::{Config, Instance, Product};
 use crate::starts::Extent;
+use crate::suites::Suite;
 use crate::{Program, Refusal, health, probe, rollout};
 use cluster::{STAND_IN, StandIn};
 use images::{Image, Sources};
@@ -152,11 +153,13 @@ impl Keys<'_> {
     /// The program that runs `words` after the role's setup, and beside its health check.
     fn running(&self, words: Vec<String>, extent: Extent) -> Program {
         let Self { deployment, target, .. } = self;
+        let suite = Suite::of(deployment, target.role).filter(|_| extent == Extent::Whole);
+        let words = suite.iter().fold(words, |words, suite| suite.command(words));
         let words = match extent {
             Extent::Setup => words,
             Extent::Whole => health::watched(words, deployment, target.role, target.node),
         };
-        Program {
+        let mut program = Program {
             command: set_up(words, &target.fill(self.get("setup"))),
             volumes: command::volumes(self.get("volumes")),
             folders: command::words(self.get("folders")).unwrap_or_default(),
@@ -173,7 +176,9 @@ impl Keys<'_> {
             is_portable: deployment.flag(super::host::PORTABLE),
             wall_read_ns: super::host::wall_read_ns(deployment),
             ..Program::default()
-        }
+        };
+        suite.iter().for_each(|suite| suite.furnish(&mut program));
+        program
     }
 
     /// Checks that the node's program can run, if it has one.
@@ -191,6 +196,7 @@ impl Keys<'_> {
             return Ok(());
         }
         self.check_keys()?;
+        crate::suites::check(self.deployment, self.target.role)?;
         if self.has_image() { self.image(sources).map(drop) } else { self.check_package(sources) }?;
         crate::costs::check(self.deployment, self.target.role)?;
         for name in [probe::LIVENESS, probe::READINESS] {

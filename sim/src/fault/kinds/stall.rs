@@ -29,6 +29,13 @@ pub(in crate::fault) const KIND: Kind = Kind {
         )
         .or(Range::Flag(true)),
         Field::new(
+            "together",
+            "whether all threads of a node are held together, a few times in each test, as on a slow machine",
+            "together = true",
+            Range::Flag(false),
+        )
+        .or(Range::Flag(false)),
+        Field::new(
             "only",
             "the only stalls, as `shrink` writes them; without it, the seed chooses",
             "only = \"queue-1/9f3a12c4.7/850us\"",
@@ -45,6 +52,12 @@ pub(in crate::fault) const KIND: Kind = Kind {
 pub(in crate::fault) fn describe(stall: &Stall) -> String {
     let nodes = list(&stall.nodes);
     match crate::fault::stalls::Pick::list(&stall.only).as_deref() {
+        Some([one]) if stall.together => {
+            format!("all threads of {} pause once, for {}", one.node, duration(one.length_ns))
+        }
+        None if stall.together => {
+            format!("all threads of {nodes} pause for up to {}", duration(stall.longest_ns))
+        }
         Some([one]) => format!("a thread of {} stalls once, for {}", one.node, duration(one.length_ns)),
         Some(all) => format!("threads of {nodes} stall {} times", all.len()),
         None => format!("threads of {nodes} stall for up to {}", duration(stall.longest_ns)),

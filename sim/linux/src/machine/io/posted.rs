@@ -77,6 +77,8 @@ impl Thread {
             FileKind::File(file) => {
                 (file.promises(), is_new.then(|| self.status_bytes(descriptor)).flatten())
             }
+            // The line with which a test begins must be heard before the test runs.
+            FileKind::Lines(_) if self.process.host.stalls.reports_tests.get() => (0, None),
             FileKind::Lines(_) => (may::PRINT, None),
             FileKind::Pipe(_) => (may::DENY_TERMINAL, None),
             _ => return,

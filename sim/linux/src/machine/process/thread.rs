@@ -252,6 +252,9 @@ pub(crate) async fn live(thread: Rc<Thread>) {
         if process.is_over() || thread.gone.get() || process.host.figures.is_ending.get() {
             return;
         }
+        if !matches!(reply, Reply::Open(..)) && thread.await_pause().await && thread.is_over() {
+            return;
+        }
         thread.await_continue().await;
         let Some(call) = thread.turn(reply) else { return };
         thread.last_call.set(call);

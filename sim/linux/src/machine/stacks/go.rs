@@ -1,14 +1,16 @@
 //! Reads the stack of a goroutine with the tables that Go's runtime uses for its own tracebacks. Stripped programs have them too.
 
+mod goroutines;
+
+use crate::machine::branch;
 use crate::machine::disk::read;
 use crate::machine::memory::bytes_at;
 use crate::machine::process::elf::word;
-use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::ops::Range;
 use std::os::unix::fs::MetadataExt;
-use std::rc::Rc;
+use std::sync::{Arc, Mutex};
 
 /// The first word of the tables of Go 1.18 and 1.19, and of those since 1.20.
 const MAGIC: [usize; 2] = [0xffff_fff0, 0xffff_fff1];
@@ -25,10 +27,11 @@ pub(super) const MOVABLE: usize = 3;
 /// The indexes of a function's table of inlined calls by address, and of its tree of them.
 const INLINED: [usize; 2] = [2, 3];
 
-thread_local! {
-    /// By the device and inode of a program. Addresses are equal in all its processes.
-    static TABLES: RefCell<BTreeMap<[u64; 2], Option<Rc<Tables>>>> = const { RefCell::new(BTreeMap::new()) };
-}
+/// The most programs whose tables are kept. Some runs have copies of their own.
+const KEPT_MAX: usize = 16;
+
+/// By the status of a program's file. Addresses are equal in all its processes.
+static TABLES: Mutex<BTreeMap<[u64; 5], Option<Arc<Tables>>>> = Mutex::new(BTreeMap::new());
 
 /// Consecutive instructions of one line.
 pub(super) struct Piece<'a> {
@@ -45,6 +48,8 @@ pub(in crate::machine) struct Tables {
     /// The addresses that offsets of code, and of data about functions, count from.
     text: usize,
     data: usize,
+    /// Where the runtime lists its goroutines, once that is found.
+    goroutines: std::sync::OnceLock<goroutines::List>,
 }
 
 /// The stack of a thread of `pid` that makes a system call at `code`, with the stack pointer `top`.
@@ -81,11 +86,19 @@ pub(in crate::machine) fn text(bytes: &[u8], at: usize) -> &str {
 }
 
 impl Tables {
-    pub(in crate::machine) fn cached(pid: i32) -> Option<Rc<Self>> {
+    pub(in crate::machine) fn cached(pid: i32) -> Option<Arc<Self>> {
         let file = std::fs::metadata(format!("/proc/{pid}/exe")).ok()?;
-        TABLES.with_borrow_mut(|all| {
-            all.entry([file.dev(), file.ino()]).or_insert_with(|| Self::of(pid).map(Rc::new)).clone()
-        })
+        let key = [file.dev(), file.ino(), file.len(), file.ctime() as u64, file.ctime_nsec() as u64];
+        if let Some(known) = branch::lock(&TABLES).get(&key) {
+            return known.clone();
+        }
+        let tables = Self::of(pid).map(Arc::new);
+        let mut all = branch::lock(&TABLES);
+        if all.len() >= KEPT_MAX {
+            all.clear();
+        }
+        all.insert(key, tables.clone());
+        tables
     }
 
     /// The code and the name of each function.
@@ -158,7 +171,8 @@ impl Tables {
             .step_by(8)
             .find(|place| [0, 8].map(|field| word(&data, place + field, 8)) == start)?;
         let field = |index: usize| word(&data, module + 8 * index, 8);
-        Some(Self { is_new, text: field(22), data: field(if is_new { 40 } else { 38 }), bytes })
+        let (text, data) = (field(22), field(if is_new { 40 } else { 38 }));
+        Some(Self { is_new, text, data, bytes, goroutines: Default::default() })
     }
 
     /// The calls of a goroutine that is at `code` with the stack pointer `top`, and the memory of the frame of [`WRITER`].

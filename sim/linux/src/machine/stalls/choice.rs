@@ -15,6 +15,8 @@ const BURST: u64 = 12;
 /// A server's run may take twice its CPU time. A program that runs once is mostly a short test, which is run for its stalls.
 const OF_SERVER: Prices = Prices { first_samples: 1500, sample_turns: 20, stall_turns: 160 };
 const OF_TEST: Prices = Prices { first_samples: 12_000, sample_turns: 4, stall_turns: 0 };
+/// Each test of a suite begins with this many samples.
+const OF_SUITE: Prices = Prices { first_samples: 1500, sample_turns: 4, stall_turns: 0 };
 /// Replaces [`Style::eager`] when only a third of the samples are left, which are kept for code that runs later.
 const EAGER: u32 = 8;
 /// Within this many samples without a stall, any site will do.
@@ -26,6 +28,7 @@ pub(super) const SHORTEST_NS: u64 = 1000;
 const AFTER_STALL: u64 = u64::MAX;
 
 /// Bounds the CPU time of a fault: samples and stalls are paid for with the turns of the node's threads.
+#[derive(Clone, Copy)]
 struct Prices {
     /// What all nodes together begin with.
     first_samples: u64,
@@ -75,7 +78,9 @@ pub(super) struct Chooser {
     pub(super) active: Arc<Active>,
     key: u64,
     style: Style,
-    prices: Prices,
+    prices: Cell<Prices>,
+    /// A hash of the test that runs, which tells its sites from those of other tests; 0 outside a suite.
+    pub(super) test: Cell<u32>,
     /// If the plan lists the stalls: their lengths by site and visit.
     only: Option<BTreeMap<[u32; 2], u64>>,
     /// By site, its samples.
@@ -166,7 +171,8 @@ impl Chooser {
                 weights: RefCell::default(),
                 streaks: RefCell::default(),
                 turns: Cell::new(prices.first_turns(&active)),
-                prices,
+                prices: Cell::new(prices),
+                test: Cell::new(0),
                 budget: RefCell::new(Budget {
                     credit_ns: u64::MAX,
                     counted_ns: now_ns(),
@@ -180,6 +186,16 @@ impl Chooser {
             })
         };
         CHOOSERS.with_borrow_mut(|all| all.entry(key).or_insert_with(new).clone())
+    }
+
+    /// Forgets what earlier tests have visited and used up.
+    pub(super) fn begin_test(&self, test: u32) {
+        self.test.set(test);
+        self.prices.set(OF_SUITE);
+        self.turns.set(OF_SUITE.first_turns(&self.active));
+        self.weights.take();
+        self.streaks.take();
+        self.budget.borrow_mut().credit_ns = u64::MAX;
     }
 
     fn draw(&self, purpose: u64, site: u32, visit: u32) -> u64 {
@@ -203,7 +219,11 @@ impl Chooser {
 
     /// Takes one of the samples that are left, if there is one.
     fn may_sample(&self) -> bool {
-        self.turns.get().checked_sub(self.prices.sample_turns).map(|left| self.turns.set(left)).is_some()
+        self.turns
+            .get()
+            .checked_sub(self.prices.get().sample_turns)
+            .map(|left| self.turns.set(left))
+            .is_some()
     }
 
     /// Takes the next address whose trap returns now. `due` has each after its time.
@@ -237,6 +257,7 @@ impl Chooser {
         standing: Standing,
         has_rival: impl Fn(u64) -> bool,
     ) -> (u32, Option<Chosen>) {
+        let site = site ^ self.test.get();
         let visit = *self.visits.borrow_mut().entry(site).and_modify(|count| *count += 1).or_insert(1);
         let length_ns = match &self.only {
             _ if standing == Standing::Foreign => None,
@@ -254,7 +275,7 @@ impl Chooser {
         };
         self.release();
         self.spins.set(0);
-        self.turns.update(|turns| turns.saturating_sub(self.prices.stall_turns));
+        self.turns.update(|turns| turns.saturating_sub(self.prices.get().stall_turns));
         let mut budget = self.budget.borrow_mut();
         budget.credit_ns = budget.credit_ns.saturating_sub(length_ns);
         budget.left_ns -= length_ns;
@@ -289,7 +310,11 @@ impl Chooser {
     }
 
     fn eager(&self) -> u32 {
-        if self.turns.get() > self.prices.first_turns(&self.active) / 3 { self.style.eager } else { EAGER }
+        if self.turns.get() > self.prices.get().first_turns(&self.active) / 3 {
+            self.style.eager
+        } else {
+            EAGER
+        }
     }
 
     /// Each order of magnitude is equally likely. In whole microseconds.

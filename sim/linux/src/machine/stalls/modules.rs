@@ -58,7 +58,7 @@ pub(super) struct Module {
     pub(super) code: Arc<Code>,
     /// What the process adds to the file's addresses.
     pub(super) shift: u64,
-    go: Option<Rc<Tables>>,
+    go: Option<Arc<Tables>>,
     /// By address.
     known: RefCell<BTreeMap<u64, (Origin, Option<Rule>)>>,
 }

@@ -20,8 +20,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 pub(super) const FOLDER: &str = "/.hogwash-probes/";
-/// The packages of the JDK, whose classes get no breakpoints.
-const JDK: [&str; 5] = ["Ljava/", "Ljavax/", "Ljdk/", "Lsun/", "Lcom/sun/"];
+/// The packages of the JDK and of JUnit, and hogwash's launchers of that. Their classes get no breakpoints.
+const JDK: [&str; 8] =
+    ["Ljava/", "Ljavax/", "Ljdk/", "Lsun/", "Lcom/sun/", "Lorg/junit/", "Lorg/opentest4j/", "LHogwash"];
 /// A method with a breakpoint isn't compiled. So after each of this many, only half as many classes get any.
 const BREAKPOINTS: usize = 200;
 /// The same for classes that run outside the main thread.

@@ -21,6 +21,9 @@ pub(super) struct Traps {
     modules: Vec<Rc<Module>>,
     /// When each trap that has vanished returns, and its address.
     due: BTreeSet<(u64, u64)>,
+    /// The current test, and the traps that it has hit. They return for the next one.
+    test: u32,
+    hit: BTreeSet<u64>,
 }
 
 impl Modules {
@@ -74,6 +77,10 @@ impl Thread {
             let is_new = |module: &&Rc<Module>| !traps.modules.iter().any(|known| Rc::ptr_eq(known, module));
             modules.all.iter().filter(is_new).for_each(|module| self.trap_module(module));
             traps.modules.clone_from(&modules.all);
+        }
+        if std::mem::replace(&mut traps.test, chooser.test.get()) != traps.test {
+            let waiting = std::mem::take(&mut traps.due).into_iter().map(|(_, address)| address);
+            traps.due = std::mem::take(&mut traps.hit).into_iter().chain(waiting).map(|at| (0, at)).collect();
         }
         self.return_traps(modules, traps, chooser);
     }
@@ -129,6 +136,7 @@ impl Thread {
             // An atomic instruction and the one after it bring each other's traps back, within one turn.
             let OfProcess { modules, traps, .. } = &mut *self.process.stalls.borrow_mut();
             memory = self.return_traps(modules, traps, &chooser);
+            traps.hit.extend((traps.test != 0).then_some(address));
             traps.due.extend(delay_ns.map(|delay_ns| (now_ns().saturating_add(delay_ns), address)));
         }
         let memory = memory.map_or_else(|| self.code_memory(), Ok);

@@ -1,0 +1,110 @@
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+import org.junit.experimental.categories.Category;
+import org.junit.runner.Description;
+import org.junit.runner.JUnitCore;
+import org.junit.runner.Request;
+import org.junit.runner.RunWith;
+import org.junit.runner.Runner;
+import org.junit.runner.manipulation.Filter;
+import org.junit.runner.manipulation.NoTestsRemainException;
+import org.junit.runner.notification.Failure;
+import org.junit.runner.notification.RunListener;
+
+/** Runs the classes in its arguments with JUnit 4. */
+public final class HogwashJUnit4 extends RunListener {
+    private final Set<Description> ended = Collections.synchronizedSet(new HashSet<>());
+
+    public static void main(String[] classes) throws Exception {
+        JUnitCore core = new JUnitCore();
+        core.addListener(new HogwashJUnit4());
+        for (String name : classes) {
+            Class<?> type = Class.forName(name, false, HogwashJUnit4.class.getClassLoader());
+            if (!hasTests(type)) continue;
+            Runner runner = Request.aClass(type).getRunner();
+            try {
+                new Chosen().apply(runner);
+                core.run(runner);
+            } catch (NoTestsRemainException none) {
+                // Other classes have the chosen tests.
+            }
+        }
+        System.exit(0);
+    }
+
+    /** Surefire lists classes by their names alone. */
+    private static boolean hasTests(Class<?> type) {
+        boolean has = type.isAnnotationPresent(RunWith.class) || junit.framework.Test.class.isAssignableFrom(type);
+        for (Method method : type.getMethods()) {
+            has |= method.isAnnotationPresent(org.junit.Test.class) || method.getName().equals("suite");
+        }
+        return has && !Modifier.isAbstract(type.getModifiers());
+    }
+
+    private static final class Chosen extends Filter {
+        /** Whether `test` has one of the categories in `groups`. */
+        private static boolean isIn(Description test, String groups) {
+            List<Category> all = new ArrayList<>();
+            all.add(test.getAnnotation(Category.class));
+            all.add(test.getTestClass() == null ? null : test.getTestClass().getAnnotation(Category.class));
+            for (Category category : all) {
+                for (Class<?> type : category == null ? new Class<?>[0] : category.value()) {
+                    for (String group : groups.split(",")) {
+                        if (type.getName().endsWith(group.trim())) return true;
+                    }
+                }
+            }
+            return false;
+        }
+
+        @Override
+        public boolean shouldRun(Description test) {
+            if (test.getMethodName() == null) return test.isTest() || test.getChildren().stream().anyMatch(this::shouldRun);
+            String groups = System.getProperty("hogwash.groups");
+            String excluded = System.getProperty("hogwash.excludegroups");
+            boolean isInGroup = (groups == null || isIn(test, groups)) && (excluded == null || !isIn(test, excluded));
+            return isInGroup && HogwashTests.isWanted(test.getClassName(), test.getMethodName());
+        }
+
+        @Override
+        public String describe() {
+            return "the tests that hogwash has chosen";
+        }
+    }
+
+    private static String name(Description test) {
+        String method = test.getMethodName();
+        return test.getClassName() + (method == null ? "" : "#" + method.replace('\n', ' '));
+    }
+
+    @Override
+    public void testStarted(Description test) {
+        ended.remove(test);
+        HogwashTests.report(name(test), "begin", "");
+    }
+
+    @Override
+    public void testFailure(Failure failure) {
+        if (ended.add(failure.getDescription())) HogwashTests.fail(name(failure.getDescription()), failure.getException());
+    }
+
+    @Override
+    public void testAssumptionFailure(Failure failure) {
+        if (ended.add(failure.getDescription())) HogwashTests.report(name(failure.getDescription()), "skip", failure.getMessage());
+    }
+
+    @Override
+    public void testIgnored(Description test) {
+        HogwashTests.report(name(test), "skip", "");
+    }
+
+    @Override
+    public void testFinished(Description test) {
+        if (ended.add(test)) HogwashTests.report(name(test), "pass", "");
+    }
+}

@@ -1,0 +1,110 @@
+import java.io.FileDescriptor;
+import java.io.FileOutputStream;
+import java.io.PrintStream;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+
+/** Reports each test to hogwash as a fact, and says which tests are to run. */
+final class HogwashTests {
+    // Tests may replace System.err.
+    private static final PrintStream OUTPUT = new PrintStream(new FileOutputStream(FileDescriptor.err), true);
+    private static final List<String> ONLY = names("HOGWASH_TESTS");
+    private static final List<String> SKIPPED = names("HOGWASH_SKIP_TESTS");
+
+    static {
+        sun.misc.Signal.handle(new sun.misc.Signal("PWR"), signal -> reportThreads());
+    }
+
+    /** Without parameters, since only whole methods can be chosen. */
+    private static List<String> names(String variable) {
+        List<String> names = new ArrayList<>();
+        for (String name : System.getenv().getOrDefault(variable, "").split("\n")) {
+            if (!name.isEmpty()) names.add(name.split("[(\\[]")[0]);
+        }
+        return names;
+    }
+
+    private static boolean matches(String pattern, String text) {
+        return text.matches(("\\Q" + pattern.trim() + "\\E").replace("*", "\\E.*\\Q").replace("?", "\\E.\\Q"));
+    }
+
+    /** Whether Surefire's `-Dtest=Class#one+other` leaves the method in. Surefire has chosen the classes itself. */
+    private static boolean isRequested(String type, String method) {
+        boolean isNamed = false;
+        boolean isRestricted = false;
+        for (String entry : System.getProperty("hogwash.requestedTest", "").split(",")) {
+            String[] parts = entry.trim().replaceFirst("^!", "").split("#", 2);
+            String wanted = parts[0].replaceFirst("\\.(java|class)$", "").replaceFirst(".*[/.]", "");
+            if (!wanted.isEmpty() && !matches(wanted, type.replaceFirst(".*\\.", ""))) continue;
+            boolean isMeant = parts.length == 1;
+            for (String pattern : isMeant ? new String[0] : parts[1].split("\\+")) isMeant |= matches(pattern, method);
+            if (entry.trim().startsWith("!")) {
+                if (isMeant) return false;
+            } else {
+                isRestricted = true;
+                isNamed |= isMeant;
+            }
+        }
+        return isNamed || !isRestricted;
+    }
+
+    static boolean isWanted(String type, String method) {
+        String bare = method.split("[(\\[]")[0];
+        String name = type + "#" + bare;
+        boolean isChosen = ONLY.isEmpty() || ONLY.contains(name) || ONLY.contains(type);
+        return isChosen && !SKIPPED.contains(name) && isRequested(type, bare);
+    }
+
+    private static void say(String... fields) {
+        StringBuilder line = new StringBuilder("{");
+        for (int index = 0; index < fields.length; index++) {
+            line.append('"');
+            for (char letter : fields[index].substring(0, Math.min(4000, fields[index].length())).toCharArray()) {
+                if (Character.isSurrogate(letter)) line.append('?');
+                else if (letter >= ' ' && letter <= '~' && letter != '"' && letter != '\\') line.append(letter);
+                else line.append("\\u").append(Integer.toHexString(0x10000 | letter).substring(1));
+            }
+            line.append(index == fields.length - 1 ? "\"}\n" : index % 2 == 0 ? "\":" : "\",");
+        }
+        OUTPUT.print(line);
+    }
+
+    static void report(String name, String step, String detail) {
+        say("fact", "test", "name", name, "step", step, "detail", detail == null ? "" : detail);
+    }
+
+    /** The exception, after its place in the class of the test. */
+    static void fail(String name, Throwable error) {
+        String type = name.split("[#$]")[0];
+        String place = "";
+        StringBuilder causes = new StringBuilder();
+        for (StackTraceElement frame : error.getStackTrace()) {
+            if (place.isEmpty() && frame.getClassName().split("\\$")[0].equals(type)) {
+                place = frame.getFileName() + ":" + frame.getLineNumber() + ": ";
+            }
+        }
+        for (Throwable cause = error.getCause(); cause != null && causes.length() < 2000; cause = cause.getCause()) {
+            causes.append("\ncaused by ").append(cause);
+        }
+        report(name, "fail", place + error + causes);
+    }
+
+    private static void reportThreads() {
+        List<Map.Entry<Thread, StackTraceElement[]>> all = new ArrayList<>(Thread.getAllStackTraces().entrySet());
+        all.sort((one, other) -> Long.compare(one.getKey().getId(), other.getKey().getId()));
+        for (Map.Entry<Thread, StackTraceElement[]> one : all) {
+            List<String> calls = new ArrayList<>();
+            for (StackTraceElement frame : one.getValue()) {
+                String function = frame.getClassName().replaceFirst(".*\\.", "") + "." + frame.getMethodName();
+                if (frame.getLineNumber() > 0 && calls.size() < 30) {
+                    calls.add(function + "\t" + frame.getFileName() + "\t" + frame.getLineNumber());
+                }
+            }
+            if (one.getKey() == Thread.currentThread() || calls.isEmpty()) continue;
+            Thread.State state = one.getKey().getState();
+            String wait = state == Thread.State.BLOCKED ? "locks a monitor" : state == Thread.State.RUNNABLE ? "runs" : "waits";
+            say("fact", "waiter", "thread", "thread " + one.getKey().getName(), "wait", wait, "stack", String.join(" <- ", calls));
+        }
+    }
+}

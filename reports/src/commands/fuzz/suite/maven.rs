@@ -1,0 +1,179 @@
+//! `mvn test`: takes the JVM that Surefire would fork, with its classes and properties, and gives it a launcher that reports facts.
+
+use super::build::{Call, Capture};
+use super::unit::Unit;
+use anyhow::{Context, Result, bail, ensure};
+use scenarios::store::fingerprint;
+use sim::suite::Runner;
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// Keeps Surefire's files, and says goodbye as a fork does in versions 2 and 3.
+const KEEP: &str = r#"for word; do
+  case "$word" in */surefire*) if [ -d "$word" ]; then cp "$word"/surefire*tmp "$own"; elif [ -f "$word" ]; then cp "$word" "$own"; fi ;; esac
+done
+printf 'Z,0,BYE!\n:maven-surefire-event:\003:bye:\n'"#;
+/// With these, Surefire forks one JVM for each module, and doesn't mind that this runs no test.
+const FLAGS: [&str; 5] = [
+    "-DforkCount=1",
+    "-DreuseForks=true",
+    "-DfailIfNoTests=false",
+    "-Dsurefire.failIfNoSpecifiedTests=false",
+    "-Dsurefire.useModulePath=false",
+];
+/// The classes that each launcher has, and the launchers by a jar of their framework.
+const COMMON: &str = include_str!("HogwashTests.java");
+const LAUNCHERS: [(&str, &str, &str); 2] = [
+    ("/junit-platform-launcher-", "HogwashPlatform", include_str!("HogwashPlatform.java")),
+    ("/junit-4.", "HogwashJUnit4", include_str!("HogwashJUnit4.java")),
+];
+/// The properties of Surefire that choose among the tests of a class.
+const FILTERS: [&str; 3] = ["requestedTest", "groups", "excludegroups"];
+
+/// A file of `java.util.Properties`, as Java writes it.
+fn properties(text: &str) -> BTreeMap<String, String> {
+    let read = |line: &str| {
+        let (mut parts, mut letters) = (vec![Vec::new()], line.chars());
+        while let Some(letter) = letters.next() {
+            let unit = match letter {
+                '=' if parts.len() == 1 => {
+                    parts.push(Vec::new());
+                    continue;
+                }
+                '\\' => match letters.next()? {
+                    'u' => u16::from_str_radix(&String::from_iter(letters.by_ref().take(4)), 16).ok()?,
+                    'n' => b'\n'.into(),
+                    't' => b'\t'.into(),
+                    other => other as u16,
+                },
+                other => other as u16,
+            };
+            parts.last_mut()?.push(unit);
+        }
+        Some((String::from_utf16_lossy(parts.first()?), String::from_utf16_lossy(parts.get(1)?)))
+    };
+    text.lines().filter(|line| !line.starts_with('#')).filter_map(read).collect()
+}
+
+/// A program of the JDK that Maven uses.
+fn of_jdk(name: &str) -> PathBuf {
+    let own = std::env::var_os("JAVA_HOME").map(|home| Path::new(&home).join("bin").join(name));
+    own.filter(|path| path.is_file()).unwrap_or_else(|| name.into())
+}
+
+/// Compiles the launcher for `classes`, unless that was done before. Returns its folder and its name.
+fn launcher(classes: &[String], built: &Path) -> Result<(PathBuf, &'static str)> {
+    let found =
+        LAUNCHERS.iter().find_map(|one| Some((classes.iter().find(|path| path.contains(one.0))?, one)));
+    let Some((jar, &(_, name, source))) = found else {
+        bail!("hogwash runs Maven's tests only with JUnit 4, or with the JUnit Platform")
+    };
+    let folder = built.join(fingerprint(
+        "launcher",
+        &format!("{}{COMMON}{source}", jar.rsplit('/').next().unwrap_or_default()),
+    ));
+    if !folder.join(format!("{name}.class")).exists() {
+        let files = [("HogwashTests", COMMON), (name, source)]
+            .map(|(name, text)| (folder.join(format!("{name}.java")), text));
+        std::fs::create_dir_all(&folder)?;
+        files.iter().try_for_each(|(path, text)| std::fs::write(path, text))?;
+        let mut javac = Command::new(of_jdk("javac"));
+        javac
+            .args([
+                "-J-XX:TieredStopAtLevel=1",
+                "-XDstringConcat=inline",
+                "-proc:none",
+                "-cp",
+                &classes.join(":"),
+            ])
+            .args(files.map(|(path, _)| path));
+        let output = javac.output().context("`javac` cannot be started")?;
+        ensure!(
+            output.status.success(),
+            "this JUnit is too old for hogwash:\n{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
+    }
+    Ok((folder, name))
+}
+
+/// `None` if the fork has no tests.
+fn unit(call: &Call, built: &Path) -> Result<Option<Unit>> {
+    let file = |word: &String| std::fs::read_to_string(call.kept.join(word.rsplit('/').next()?)).ok();
+    let files =
+        call.words.iter().filter(|word| word.ends_with("tmp")).filter_map(file).map(|text| properties(&text));
+    let (own, system): (Vec<_>, Vec<_>) = files.partition(|all| all.contains_key("classPathUrl.0"));
+    let own = own
+        .first()
+        .context("this version of Surefire starts its tests in a way that hogwash doesn't know")?;
+    let list =
+        |key: &str| Vec::from_iter((0..).map_while(|index| own.get(&format!("{key}.{index}")).cloned()));
+    let of_class = own.get("forkTestSet").and_then(|set| Some(set.split_once('|')?.1.to_owned()));
+    let mut tests = of_class.map_or_else(|| list("tc"), |class| vec![class]);
+    tests.sort();
+    if tests.is_empty() {
+        return Ok(None);
+    }
+    let of_junit = list("surefireClassPathUrl").into_iter().filter(|path| !path.contains("/surefire/"));
+    let mut classes = Vec::from_iter(list("classPathUrl").into_iter().chain(of_junit));
+    let (folder, name) = launcher(&classes, built)?;
+    classes.push(folder.display().to_string());
+    // The optimising compiler would cost each seed more than it saves. The project's own flags follow, and win.
+    let mut words = vec![of_jdk("java").display().to_string(), "-XX:TieredStopAtLevel=1".to_owned()];
+    words.extend((own.get("enableAssertions").is_none_or(|flag| flag == "true")).then(|| "-ea".to_owned()));
+    let is_booter =
+        |word: &&String| *word == "-jar" || word.starts_with('@') || word.ends_with(".ForkedBooter");
+    words.extend(call.words.iter().take_while(|word| !is_booter(word)).cloned());
+    let is_ours =
+        |name: &str| name == "jvm" || FLAGS.iter().any(|flag| flag[2..].split('=').next() == Some(name));
+    let is_kept = |name: &str| !is_ours(name) && !name.starts_with("env.") && !name.starts_with("sun.java.");
+    words.extend(
+        system
+            .iter()
+            .flatten()
+            .filter(|(name, _)| is_kept(name))
+            .map(|(name, value)| format!("-D{name}={value}")),
+    );
+    let filters = FILTERS
+        .iter()
+        .filter_map(|key| own.get(*key).filter(|value| !value.is_empty()).map(|value| (key, value)));
+    words.extend(filters.map(|(key, value)| format!("-Dhogwash.{key}={value}")));
+    words.push(name.to_owned());
+    words.extend(tests);
+    let is_new = |(name, value): &(&String, &String)| {
+        std::env::var(name).as_ref() != Ok(*value) && !name.starts_with("MAVEN_")
+    };
+    let variables = call
+        .variables
+        .iter()
+        .filter(is_new)
+        .filter(|(name, _)| !["_", "OLDPWD", "PWD", "SHLVL"].contains(&name.as_str()));
+    let mut variables = BTreeMap::from_iter(variables.map(|(name, value)| (name.clone(), value.clone())));
+    variables.insert("CLASSPATH".to_owned(), classes.join(":"));
+    let (label, folder) = (call.label(), Some(call.folder.clone()));
+    Ok(Some(Unit { label, runner: Runner::Facts, words, folder, variables, results: Vec::new() }))
+}
+
+/// The JVMs of the Maven command `command`.
+pub(super) fn units(command: &[String], built: &Path) -> Result<Vec<Unit>> {
+    let capture = Capture::new(built, "java", KEEP)?;
+    let ours = ["--batch-mode".to_owned(), format!("-Djvm={}", capture.script)]
+        .into_iter()
+        .chain(FLAGS.map(str::to_owned));
+    let calls = capture.calls(&Vec::from_iter(command.iter().cloned().chain(ours)))?;
+    let mut units: Vec<Unit> =
+        calls.iter().filter_map(|call| unit(call, built).transpose()).collect::<Result<_>>()?;
+    units.sort_by(|one, other| (&one.label, &one.words).cmp(&(&other.label, &other.words)));
+    units.dedup_by(|one, other| (&one.label, &one.words) == (&other.label, &other.words));
+    Ok(units)
+}
+
+#[cfg(test)]
+mod tests {
+    #[test]
+    fn properties_are_read_with_their_escapes() {
+        let all = super::properties("#surefire\nurl\\=s=http\\://a/b=c\nname=Gr\\u00fc\\u00dfe\n");
+        assert_eq!((all["url=s"].as_str(), all["name"].as_str(), all.len()), ("http://a/b=c", "Grüße", 2));
+    }
+}

@@ -1,0 +1,361 @@
+//! The verdicts of tests: as text, as JSON lines, as JUnit XML, and for GitHub.
+
+use super::project::{self, Project};
+use super::{Suites, cause};
+use crate::exit::Exit;
+use crate::forms::github;
+use crate::interrupt;
+use crate::run::conclusion::listed;
+use anyhow::{Context, Result};
+use render::junit::{self, Case, Outcome, Problem};
+use scenarios::suite::{Examined, Rate, Status, Test, Trial};
+use serde_json::{Value, json};
+use sim::suite::{SKIP_TESTS, SeedKind, Step, TESTS};
+use sim::text::{counted, harmless, quoted};
+
+/// The most lines of a failure's detail, and of a test's output in a replay.
+const DETAIL_LINES: usize = 12;
+const OUTPUT_LINES: usize = 200;
+/// The most other failures of a test, and seeds, that are named.
+const OTHERS_MAX: usize = 3;
+const SEEDS_MAX: usize = 10;
+const KINDS: [(SeedKind, &str); 3] =
+    [(SeedKind::Plain, "plain"), (SeedKind::Pauses, "with pauses"), (SeedKind::Stalls, "with stalls")];
+
+/// A test with its verdict.
+pub(super) struct Row<'a> {
+    unit: usize,
+    pub(super) name: &'a str,
+    pub(super) test: &'a Test,
+    pub(super) status: Status,
+    /// If it has failed, all about that but its headline.
+    pub(super) lines: Vec<String>,
+}
+
+pub(super) struct Results<'a> {
+    suites: &'a Suites<'a>,
+    /// Each with the index of its unit.
+    pub(super) all: &'a [(usize, Examined)],
+    pub(super) rows: Vec<Row<'a>>,
+}
+
+/// A line that names the variables that tests don't get, after a line break.
+pub(super) fn withheld(project: &Project) -> String {
+    if project.withheld.is_empty() {
+        return String::new();
+    }
+    let names = project.withheld.join(" ");
+    format!(
+        "\nNo source file names these variables, so tests don't get them; `--set test.env=NAME=value` adds one: {names}"
+    )
+}
+
+fn rate(Rate { failed, runs }: Rate) -> String {
+    format!("{failed} of {runs}")
+}
+
+impl<'a> Results<'a> {
+    pub(super) fn new(suites: &'a Suites<'a>, all: &'a [(usize, Examined)]) -> Self {
+        let mut results = Self { suites, all, rows: Vec::new() };
+        for (unit, examined) in all {
+            for (name, test) in &examined.tests {
+                let mut row = Row { unit: *unit, name, test, status: test.status(), lines: Vec::new() };
+                row.lines = results.lines(&row).unwrap_or_default();
+                results.rows.push(row);
+            }
+        }
+        results
+    }
+
+    /// What `--test` calls the test `name` of `unit`.
+    fn id(&self, unit: usize, name: &str) -> String {
+        let units = &self.suites.units;
+        if units.len() > 1 { format!("{}:{name}", units[unit].label) } else { name.to_owned() }
+    }
+
+    fn title(&self, row: &Row<'_>) -> String {
+        match row.name {
+            "" => format!("the program {}", self.suites.units[row.unit].label),
+            name => self.id(row.unit, name),
+        }
+    }
+
+    /// The command that gives the run `trial` of the unit of `row` again.
+    fn reproduce(&self, row: &Row<'_>, trial: &Trial) -> String {
+        let Suites { program, arguments, project, host, units, .. } = self.suites;
+        if let Some(stored) = host.and(row.test.stored.as_ref()) {
+            let [here, run] = [&project.here, &stored.folder].map(|path| quoted(&path.display().to_string()));
+            return format!("cd {here} && {} replay {run}", program.call());
+        }
+        let public = project.variables.iter().filter(|(name, value)| project::is_public(name, value));
+        let mut words = Vec::from_iter(public.map(|(name, value)| format!("{name}={}", quoted(value))));
+        words.push(format!("{} fuzz --base {} --seeds 1", program.call(), trial.plan.seed));
+        let only = Some(trial.names(TESTS))
+            .filter(|names| !names.is_empty() || units.len() == 1)
+            .unwrap_or(vec![""]);
+        for (flag, names) in [("--test", only), ("--skip", trial.names(SKIP_TESTS))] {
+            words
+                .extend(names.into_iter().map(|name| format!("{flag} {}", quoted(&self.id(row.unit, name)))));
+        }
+        words.extend(
+            arguments
+                .overrides()
+                .iter()
+                .map(|(name, value)| format!("--set {}", quoted(&format!("{name}={value}")))),
+        );
+        words.push("--".to_owned());
+        words.extend(project::portable(&arguments.program).iter().map(|word| quoted(word)));
+        words.join(" ")
+    }
+
+    fn rates(&self, row: &Row<'_>) -> String {
+        let kinds = KINDS.map(|(kind, words)| (row.test.rate(|_, own| own == kind), words));
+        let kinds = kinds
+            .into_iter()
+            .filter(|(of_kind, _)| of_kind.runs > 0)
+            .map(|(of_kind, words)| format!("{} {words}", rate(of_kind)));
+        let alone = match row.test.rate(|is_alone, _| is_alone) {
+            Rate { runs: 0, .. } => String::new(),
+            Rate { failed: 0, runs } => {
+                format!("; alone it passes {}, so another test may be to blame", counted(runs, "run"))
+            }
+            alone => format!("; alone, {}", rate(alone)),
+        };
+        format!("failures: {}{alone}", Vec::from_iter(kinds).join(", "))
+    }
+
+    fn lines(&self, row: &Row<'_>) -> Option<Vec<String>> {
+        let (Suites { project, program, arguments, .. }, test) = (self.suites, row.test);
+        let trial = test.failure()?;
+        let end = trial.failure(row.name)?;
+        let mut lines = Vec::from_iter(end.detail.trim_end().lines().take(DETAIL_LINES).map(str::to_owned));
+        let first = lines.first().cloned().unwrap_or_default();
+        if end.step != Step::Fail {
+            lines.splice(..lines.len().min(1), [format!("it {}: {first}", end.step.verb())]);
+        }
+        lines.extend(cause::waiters(project, trial, end));
+        let own_shape = format!("{:?}", end.shape());
+        let others = test.messages.iter().filter(|(shape, _)| **shape != own_shape);
+        lines.extend(others.take(OTHERS_MAX).map(|(_, other)| format!("in other runs: {other}")));
+        if arguments.seeds == 1 {
+            let output =
+                &trial.output[end.lines.start.max(end.lines.end.saturating_sub(OUTPUT_LINES))..end.lines.end];
+            lines.extend(output.iter().map(|line| format!("| {line}")));
+        } else {
+            lines.push(self.rates(row));
+        }
+        match &test.cause {
+            Some(cause) => lines.extend(cause::lines(project, cause, row.name)),
+            None if row.status == Status::Flaky && arguments.seeds > 1 => {
+                lines.push("cause: none was found in time".to_owned())
+            }
+            None => {}
+        }
+        lines.push(format!("Reproduce with: {}", self.reproduce(row, trial)));
+        if let Some(stored) = test.stored.as_ref().filter(|_| self.suites.host.is_none()) {
+            lines.push(format!(
+                "See it: {} report {}",
+                program.call(),
+                quoted(&stored.folder.display().to_string())
+            ));
+        }
+        Some(lines)
+    }
+
+    /// Such as `FLAKY TestPool: fails 3 of 40 runs, on the seeds 1 7`.
+    pub(super) fn headline(&self, row: &Row<'_>) -> String {
+        let (all, seeds) = (row.test.rate(|_, _| true), &row.test.seeds);
+        let named = Vec::from_iter(seeds.iter().take(SEEDS_MAX).map(u64::to_string)).join(" ");
+        let on = match seeds.len() {
+            _ if row.status == Status::Broken => String::new(),
+            1 => format!(", on seed {named}"),
+            count => format!(", on the seeds {named}{}", if count > SEEDS_MAX { " …" } else { "" }),
+        };
+        let (word, new) = (row.status.word().to_uppercase(), if row.test.is_new { " (new)" } else { "" });
+        format!("{word} {}{new}: fails {} of {}{on}", self.title(row), all.failed, counted(all.runs, "run"))
+    }
+
+    fn count(&self, status: Status) -> usize {
+        self.rows.iter().filter(|row| row.status == status).count()
+    }
+
+    pub(super) fn failures(&self) -> impl Iterator<Item = &Row<'a>> {
+        self.rows.iter().filter(|row| row.status > Status::Passed)
+    }
+
+    /// What is no verdict of a test, and the counts.
+    pub(super) fn summary(&self) -> Vec<String> {
+        let (mut lines, has_run) = (Vec::new(), self.count(Status::Skipped) < self.rows.len());
+        for (unit, examined) in self.all {
+            let label = &self.suites.units[*unit].label;
+            let seeds = |seeds: &std::collections::BTreeSet<u64>| {
+                Vec::from_iter(seeds.iter().take(SEEDS_MAX).map(u64::to_string)).join(" ")
+            };
+            lines.extend(examined.errors.iter().map(|(error, all)| {
+                format!("NO VERDICT for the rest of {label}, on the seeds {}: {error}", seeds(all))
+            }));
+            if !examined.not_deterministic.is_empty() {
+                lines.push(format!(
+                    "NOT DETERMINISTIC {label}, on the seeds {}",
+                    seeds(&examined.not_deterministic)
+                ));
+            }
+            let empty = examined.first.as_ref().filter(|first| first.is_empty && !has_run);
+            lines.extend(
+                empty
+                    .and_then(|first| first.error.as_ref())
+                    .map(|why| format!("NOTHING TESTED {label}: {why}")),
+            );
+        }
+        let names = |is_meant: &dyn Fn(&Row<'_>) -> bool| {
+            let names =
+                Vec::from_iter(self.rows.iter().filter(|row| is_meant(row)).map(|row| self.title(row)));
+            (!names.is_empty()).then(|| listed(&Vec::from_iter(names.iter().map(String::as_str))))
+        };
+        lines.extend(names(&|row| row.status == Status::Skipped).map(|names| format!("skipped: {names}")));
+        lines.extend(
+            names(&|row| row.test.is_new).map(|names| format!("new, and so run on further seeds: {names}")),
+        );
+        if !has_run || self.count(Status::Broken) + self.count(Status::Failed) > 0 {
+            lines.extend(withheld(&self.suites.project).lines().skip(1).map(str::to_owned));
+        }
+        let left = self.left();
+        lines.extend(
+            (left > 0).then(|| {
+                format!("{} not tried; `--base` names the seed to go on with", counted(left, "seed"))
+            }),
+        );
+        let all = [Status::Passed, Status::Flaky, Status::Broken, Status::Failed, Status::Skipped];
+        let counts = all.into_iter().filter(|status| *status == Status::Passed || self.count(*status) > 0);
+        let counts = Vec::from_iter(counts.map(|status| format!("{} {}", self.count(status), status.word())))
+            .join(", ");
+        lines.push(format!(
+            "{} on {}: {counts}",
+            counted(self.rows.len(), "test"),
+            counted(self.seeds(), "seed")
+        ));
+        lines
+    }
+
+    fn seeds(&self) -> u64 {
+        self.all.iter().map(|(_, examined)| examined.seeds).max().unwrap_or(0)
+    }
+
+    fn left(&self) -> u64 {
+        self.all.iter().map(|(_, examined)| examined.left).max().unwrap_or(0)
+    }
+
+    fn text(&self) -> String {
+        let failure = |row: &Row<'_>| format!("{}\n     {}", self.headline(row), row.lines.join("\n     "));
+        Vec::from_iter(self.failures().map(failure).chain(self.summary())).join("\n")
+    }
+
+    fn json(&self, row: &Row<'_>) -> Value {
+        let of = |Rate { failed, runs }| json!({"failed": failed, "runs": runs});
+        let [plain, pauses, stalls] = KINDS.map(|(kind, _)| of(row.test.rate(|_, own| own == kind)));
+        let (trial, all) = (row.test.failure(), row.test.rate(|_, _| true));
+        let end = trial.and_then(|trial| trial.failure(row.name));
+        json!({"v": 1, "type": "test", "program": self.suites.units[row.unit].label, "name": row.name, "verdict": row.status.word(),
+            "failed": all.failed, "runs": all.runs, "plain": plain, "pauses": pauses, "stalls": stalls,
+            "alone": of(row.test.rate(|is_alone, _| is_alone)), "new": row.test.is_new, "seeds": row.test.seeds,
+            "failure": end.map(|end| end.step.word()), "message": end.map_or(&row.test.skip, |end| &end.detail),
+            "cause": row.test.cause.as_ref().map(|cause| cause::json(&self.suites.project, cause)),
+            "reproduce": trial.map(|trial| self.reproduce(row, trial)),
+            "run": row.test.stored.as_ref().map(|stored| stored.folder.display().to_string())})
+    }
+
+    fn junit(&self) -> String {
+        let class = |unit: usize| self.suites.units[unit].label.trim_start_matches("./").replace('/', ".");
+        let case = |row: &Row<'_>| {
+            let problem = || {
+                Problem::new(row.status.word(), format!("{}\n{}", row.lines.join("\n"), self.headline(row)))
+            };
+            let outcome = match row.status {
+                Status::Skipped => Outcome::Skipped(row.test.skip.clone()),
+                Status::Passed => Outcome::Passed,
+                _ => Outcome::Failure(problem()),
+            };
+            let name = if row.name.is_empty() { self.title(row) } else { row.name.to_owned() };
+            Case {
+                class: class(row.unit),
+                name,
+                seconds: row.test.length_ns as f64 / 1e9,
+                outcome,
+                output: String::new(),
+            }
+        };
+        let mut cases = Vec::from_iter(self.rows.iter().map(case));
+        let is_empty = self.count(Status::Skipped) == self.rows.len();
+        for (unit, examined) in self.all {
+            let of_first = examined
+                .first
+                .as_ref()
+                .and_then(|first| first.error.as_ref())
+                .filter(|_| is_empty && examined.errors.is_empty());
+            for error in examined.errors.keys().chain(of_first) {
+                let outcome = Outcome::Error(Problem::new("no-verdict", error.clone()));
+                cases.push(Case {
+                    class: class(*unit),
+                    name: "no verdict".to_owned(),
+                    seconds: 0.0,
+                    outcome,
+                    output: String::new(),
+                });
+            }
+        }
+        let name =
+            Vec::from_iter(project::portable(&self.suites.arguments.program).iter().map(|word| quoted(word)))
+                .join(" ");
+        junit::document(&name, junit::Suite::of(&name, &cases), &cases)
+    }
+
+    pub(super) fn exit(&self) -> Exit {
+        let has = |is_so: fn(&Examined) -> bool| self.all.iter().any(|(_, examined)| is_so(examined));
+        match () {
+            () if interrupt::has_come() => Exit::Interrupted,
+            () if has(|examined| !examined.not_deterministic.is_empty()) => Exit::NotDeterministic,
+            () if self.failures().next().is_some() => Exit::Violation,
+            () if has(|examined| !examined.errors.is_empty()) => Exit::NothingRan,
+            // A build tool goes on to its other packages, whose tests its filter may match.
+            () if self.count(Status::Passed) == 0 && (self.suites.host.is_none() || self.seeds() == 0) => {
+                Exit::NothingRan
+            }
+            () if self.suites.arguments.strict && self.count(Status::Passed) == 0 => Exit::NothingRan,
+            () if self.suites.arguments.strict && self.left() > 0 => Exit::Undecided,
+            () => Exit::Success,
+        }
+    }
+
+    /// Prints and writes all that was asked for.
+    pub(super) fn report(&self) -> Result<Exit> {
+        let Suites { program, arguments, host, .. } = self.suites;
+        if let Some(host) = host {
+            host.report(self.suites, self)?;
+        } else if program.json() {
+            self.rows.iter().for_each(|row| println!("{}", self.json(row)));
+            let errors = Vec::from_iter(self.all.iter().flat_map(|(_, examined)| examined.errors.keys()));
+            let [passed, flaky, broken, failed, skipped] =
+                [Status::Passed, Status::Flaky, Status::Broken, Status::Failed, Status::Skipped]
+                    .map(|status| self.count(status));
+            let line = json!({"v": 1, "type": "tests-finished", "seeds": self.seeds(), "not-tried": self.left(), "passed": passed,
+                "flaky": flaky, "broken": broken, "failed": failed, "skipped": skipped, "errors": errors,
+                "withheld": self.suites.project.withheld});
+            println!("{line}");
+        } else {
+            println!("{}", harmless(&self.text()));
+        }
+        if let Some(path) = &arguments.junit {
+            let folder = path.parent().map_or(Ok(()), std::fs::create_dir_all);
+            folder
+                .and_then(|()| std::fs::write(path, self.junit()))
+                .with_context(|| format!("`{}` cannot be written", path.display()))?;
+        }
+        if std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
+            self.failures().for_each(|row| {
+                eprint!("{}", github::annotation("error", None, &self.headline(row), &row.lines.join("\n")))
+            });
+            github::summarize(&render::markdown::block(&harmless(&self.text())))?;
+        }
+        Ok(self.exit())
+    }
+}

@@ -1,0 +1,217 @@
+//! `fuzz -- COMMAND` gives each test of a project a verdict, a cause and a command. The suites are model-made.
+#![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
+
+use crate::skip::skip;
+use serde_json::Value;
+use std::collections::BTreeMap;
+use std::process::Command;
+use tempfile::TempDir;
+
+const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files/suites");
+
+struct Project(TempDir);
+
+impl Project {
+    /// A copy of the suite `name`. `None` if the shell's `line` fails, since the host lacks a program.
+    fn of(name: &str, line: &str) -> Option<Self> {
+        let project = Self(tempfile::tempdir().unwrap());
+        project.expect(&format!("mkdir shop; cp -r '{SOURCES}/{name}/.' shop"), 0, &[]);
+        if project.shell(line).0 != 0 {
+            skip(format_args!("`{line}` fails"));
+            return None;
+        }
+        Some(project)
+    }
+
+    /// The exit code of `line`, and all that it prints.
+    fn shell(&self, line: &str) -> (i32, String) {
+        let own = std::path::Path::new(env!("CARGO_BIN_EXE_hogwash")).parent().unwrap().display();
+        let mut shell = Command::new("sh");
+        shell
+            .args(["-c", &format!("[ ! -d shop ] || cd shop; PATH='{own}':$PATH; {line}")])
+            .current_dir(&self.0);
+        let output = shell.env_remove("CARGO_MANIFEST_DIR").env_remove("CARGO_TARGET_DIR").output().unwrap();
+        (
+            output.status.code().unwrap(),
+            String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned(),
+        )
+    }
+
+    #[track_caller]
+    fn expect(&self, line: &str, code: i32, words: &[&str]) -> String {
+        let (actual, text) = self.shell(line);
+        assert_eq!(actual, code, "{line}: {text}");
+        words.iter().for_each(|words| assert!(text.contains(words), "no `{words}` in: {text}"));
+        text
+    }
+
+    /// The tests of a fuzzing that has failures, by name.
+    #[track_caller]
+    fn tests(&self, arguments: &str) -> BTreeMap<String, Value> {
+        let text = self.expect(&format!("hogwash fuzz --jobs 1 --message-format json {arguments}"), 1, &[]);
+        let lines = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+        lines
+            .filter(|line| line["type"] == "test")
+            .map(|line| (line["name"].as_str().unwrap().to_owned(), line))
+            .collect()
+    }
+
+    /// Checks that `test` is flaky for a cause of this `kind`, and that its command fails it alone, with `words`.
+    #[track_caller]
+    fn is_flaky(&self, test: &Value, kind: &str, words: &str) {
+        assert!(test["verdict"] == "flaky" && test["cause"]["kind"] == kind, "{test}");
+        assert!(test["message"].as_str().unwrap().contains(words), "{test}");
+        self.expect(test["reproduce"].as_str().unwrap(), 1, &[words, "1 test on 1 seed: 0 passed, 1 failed"]);
+    }
+}
+
+/// Whether the pause that fails `test` is as long as the 50 ms that the test has to spare.
+fn needs_its_margin(test: &Value) -> bool {
+    (45_000_000..=60_000_000).contains(&test["cause"]["delay-ns"].as_u64().unwrap())
+}
+
+#[test]
+fn unittest_has_a_verdict_and_a_junit_case_for_each_test() {
+    needs_programs!();
+    let Some(project) = Project::of("python", "/usr/bin/python3 -V") else { return };
+    let fuzz = "hogwash fuzz --jobs 1 --seeds 3 --skip test_shop.Shop.test_offer --junit tests.xml -- /usr/bin/python3 -m unittest";
+    let words = [
+        "BROKEN test_shop.Shop.test_broken",
+        "test_shop.py:11: AssertionError: None != 'short'",
+        "BROKEN test_shop.Shop.test_hang",
+        "in   test_hang (test_shop.py:14)",
+        " UNNAMED_VARIABLE",
+        "4 tests on 3 seeds: 1 passed, 2 broken, 1 skipped",
+    ];
+    project.expect(&format!("UNNAMED_VARIABLE=1 {fuzz}"), 1, &words);
+    project.expect(
+        "cat tests.xml",
+        0,
+        &[r#"tests="4" failures="2""#, r#"name="test_shop.Shop.test_price""#, "no database"],
+    );
+    let one = |name: &str| {
+        format!("hogwash fuzz --seeds 1 --test test_shop.Shop.{name} -- /usr/bin/python3 -m unittest")
+    };
+    project.expect(&format!("SHOP_MODE=short {}", one("test_broken")), 0, &["1 passed"]);
+    project.expect(&one("test_orders"), 4, &["NOTHING TESTED", "is skipped: no database"]);
+    project.expect(&one("test_misspelt"), 4, &["NOTHING TESTED"]);
+}
+
+#[test]
+#[ignore = "slow: about 60 runs of pytest"]
+fn pytest_says_how_slow_a_machine_must_be() {
+    needs_programs!();
+    let Some(project) = Project::of("python", "/usr/bin/python3 -m pytest --version") else { return };
+    let tests = project.tests("--seeds 12 -- /usr/bin/python3 -m pytest -k 'offer or price'");
+    let offer = &tests["test_shop.py::Shop::test_offer"];
+    project.is_flaky(offer, "slow-machine", "test_shop.py:19: AssertionError");
+    assert!(needs_its_margin(offer) && tests.len() == 2, "{tests:?}");
+    project.expect(
+        "echo 'def test(:' >test_new.py; hogwash fuzz -- /usr/bin/python3 -m pytest",
+        2,
+        &["SyntaxError"],
+    );
+}
+
+#[test]
+#[ignore = "slow: builds tests in Go"]
+fn go_has_each_kind_of_flake_also_behind_long_tests() {
+    needs_programs!();
+    let Some(project) = Project::of("go", "go version") else { return };
+    let tests = project.tests("--seeds 18 -- go test ./pool");
+    project.is_flaky(&tests["TestRace"], "race", "pool_test.go:27: count = ");
+    assert!(tests["TestRace"]["cause"]["stalls"].to_string().contains("(pool_test.go:21)"), "{tests:?}");
+    project.is_flaky(&tests["TestLease"], "slow-machine", "the lease has run out");
+    assert!(needs_its_margin(&tests["TestLease"]), "{tests:?}");
+    assert!(tests["TestSlow"]["verdict"] == "passed" && !tests.contains_key("TestGroup"), "{tests:?}");
+    if project.shell("go help testflag | grep -e -skip").0 == 0 {
+        // Before 1.20, Go's random numbers are always the same.
+        project.is_flaky(&tests["TestGroup/dice"], "chance", "unlucky");
+    }
+    project.expect("echo 'func TestNew(t *testing.T) {}' >>pool/pool_test.go", 0, &[]);
+    let tests = project.tests("--seeds 18 -- go test ./pool");
+    assert_eq!([&tests["TestNew"]["runs"], &tests["TestSlow"]["runs"]], [36, 18]);
+    project.expect("echo 'func {' >>pool/pool.go; hogwash fuzz -- go test ./...", 2, &["pool.go:23"]);
+}
+
+#[test]
+#[ignore = "slow: builds tests in Go"]
+fn go_goes_on_after_a_hang_or_a_panic_and_finds_leaks() {
+    needs_programs!();
+    let Some(project) = Project::of("go", "go help testflag | grep -e -skip") else { return };
+    let words = [
+        "BROKEN TestHang",
+        "receives from a channel\n         in   shop/other.TestHang (other_test.go:11)",
+        "it crashes: panic: no such worker",
+        "BROKEN TestLeak",
+        "sends to a channel\n         in   shop/other.TestLeak.func1 (other_test.go:18)",
+        "4 tests on 3 seeds: 1 passed, 3 broken",
+    ];
+    project.expect("SHOP_MODE=short hogwash fuzz --jobs 1 --seeds 3 --leaks -- go test ./other", 1, &words);
+    project.expect("hogwash fuzz --seeds 2 -- go test ./... -run Leak", 0, &["1 test on 2 seeds: 1 passed"]);
+    project.expect("hogwash fuzz --strict -- go test ./... -run Variable", 4, &["set SHOP_MODE"]);
+}
+
+#[test]
+#[ignore = "slow: builds tests in Go"]
+fn go_test_keeps_its_events_and_coverage() {
+    needs_programs!();
+    let Some(project) = Project::of("go", "go version") else { return };
+    let line = "go test -json -coverprofile=../cover.out -exec \"hogwash fuzz --jobs 1 --store $PWD/../runs --\" ./pool";
+    let text = project.expect(line, 1, &["FLAKY TestRace"]);
+    let events = Vec::from_iter(text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()));
+    let has = |test: &str, action: &str| {
+        events.iter().any(|event| event["Test"] == test && event["Action"] == action)
+    };
+    assert!(has("TestRace", "fail") && has("TestGroup/fine", "pass") && !has("TestRace", "pass"), "{text}");
+    project.expect("cat ../cover.out", 0, &["shop/pool/pool.go:17."]);
+    assert_eq!(project.expect("ls pool", 0, &[]), "pool.go\npool_test.go\n");
+}
+
+#[test]
+#[ignore = "slow: builds tests in Rust"]
+fn cargo_is_a_command_and_has_hogwash_as_its_runner() {
+    needs_programs!();
+    let manifest =
+        r#"printf '[package]\nname = "shop"\nedition = "2021"\nversion = "1.0.0"\n' >Cargo.toml; cargo -V"#;
+    let Some(project) = Project::of("rust", manifest) else { return };
+    let tests = project.tests("-- cargo test");
+    project.is_flaky(&tests["race"], "race", "src/lib.rs:13:5: assertion");
+    assert!(tests["race"]["cause"]["stalls"].to_string().contains("(lib.rs:"), "{tests:?}");
+    assert_eq!([&tests["variables"]["verdict"], &tests["orders"]["verdict"]], ["passed", "skipped"]);
+    let line = "XDG_CACHE_HOME=$PWD/../cache CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER='hogwash fuzz --jobs 1 --' cargo test --lib";
+    project.expect(
+        &format!("rm -r target/hogwash; {line}"),
+        101,
+        &["test race ... FAILED", "test variables ... ok"],
+    );
+    project.expect("test -e target/hogwash", 1, &[]);
+}
+
+#[test]
+#[ignore = "slow: about 50 runs of Node.js"]
+fn node_names_a_test_by_its_file_and_groups() {
+    needs_programs!();
+    let Some(project) =
+        Project::of("node", "node -e 'process.exit(+(parseInt(process.versions.node) < 20))'")
+    else {
+        return;
+    };
+    let tests = project.tests("--seeds 12 -- node --test");
+    project.is_flaky(
+        &tests["shop.test.mjs > shop > keeps an offer"],
+        "slow-machine",
+        "shop.test.mjs:10: the offer",
+    );
+    assert!(tests["shop.test.mjs > shop > adds"]["verdict"] == "passed" && tests.len() == 3, "{tests:?}");
+}
+
+#[test]
+#[ignore = "needs Maven, and its repository"]
+fn maven_gives_its_tests_what_surefire_would() {
+    needs_programs!();
+    let Some(project) = Project::of("java", "mvn --batch-mode test-compile") else { return };
+    let tests = project.tests("--seeds 6 -- mvn test");
+    project.is_flaky(&tests["shop.ShopTest#race"], "race", "ShopTest.java:23: ");
+    assert_eq!(tests["shop.ShopTest#properties"]["verdict"], "passed");
+}

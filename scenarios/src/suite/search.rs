@@ -1,0 +1,392 @@
+//! Decides which tests run on which seeds.
+#![expect(clippy::disallowed_types, reason = "the search has a time limit")]
+
+use super::cause::Cause;
+use super::trial::{Bench, ROLE, Trial};
+use super::verdict::{Status, Test};
+use crate::error::ScenarioError;
+use crate::planner;
+use crate::scenario::Scenario;
+use crate::store::Store;
+use sim::suite::{Runner, SKIP_TESTS, SeedKind, Step, TESTS};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
+
+/// After this many seeds, which have each kind, a broken test that ends its program is left out.
+const FIRST_SEEDS: u64 = 6;
+/// How often the program of one seed starts again, without the tests that have ended it.
+const RESTARTS_MAX: usize = 8;
+/// The most further seeds for a suspect, and the most new tests that get any.
+const FURTHER_MAX: u64 = 60;
+const NEW_MAX: usize = 100;
+/// The time to find one cause.
+const CAUSE_TIME: Duration = Duration::from_secs(60);
+
+/// One test program.
+pub struct Suite {
+    /// The scenario that runs it as [`ROLE`].
+    pub scenario: Scenario,
+    /// How it reports.
+    pub runner: Runner,
+    /// The only tests to run; all if it is empty.
+    pub only: Vec<String>,
+    /// Those to leave out.
+    pub skipped: Vec<String>,
+    /// The tests that it had when it was last fuzzed, if it was.
+    pub known: Option<BTreeSet<String>>,
+}
+
+/// How to fuzz suites.
+pub struct Options<'a> {
+    /// What makes the runs.
+    pub bench: Bench<'a>,
+    /// The first seed.
+    pub base: u64,
+    /// The number of seeds on which all tests run.
+    pub seeds: u64,
+    /// Settings from the command line.
+    pub overrides: &'a [(String, String)],
+    /// The number of parallel runs.
+    pub jobs: usize,
+    /// No run starts after this. Once a test has failed, the last third is left for further seeds and causes.
+    pub time_limit: Option<Duration>,
+    /// Whether the first failure ends the seeds of all tests.
+    pub fails_fast: bool,
+    /// Whether each seed runs twice, for a comparison.
+    pub twice: bool,
+    /// Gets a failing run of each test.
+    pub store: &'a Store,
+    /// Hears of each run of a seed, with the index of its suite.
+    pub ran: &'a (dyn Fn(usize, &Trial) + Sync),
+}
+
+/// The results of a suite.
+#[derive(Default)]
+pub struct Examined {
+    /// By name. A test with subtests is among them only if it has failed itself.
+    pub tests: BTreeMap<String, Test>,
+    /// Its first run.
+    pub first: Option<Arc<Trial>>,
+    /// The number of seeds on which all of it ran.
+    pub seeds: u64,
+    /// The number of seeds that were left out.
+    pub left: u64,
+    /// By error of a run, the seeds that had it.
+    pub errors: BTreeMap<String, BTreeSet<u64>>,
+    /// The seeds whose run had another history when it was repeated.
+    pub not_deterministic: BTreeSet<u64>,
+}
+
+impl Examined {
+    /// Whether its program has never got as far as a test.
+    pub fn never_starts(&self) -> bool {
+        let has_only_itself =
+            self.tests.len() == 1 && self.tests.get("").is_some_and(|own| own.status() > Status::Flaky);
+        let has_exited = |trial: &Arc<Trial>| {
+            Runner::of(&trial.plan.settings, ROLE) != Some(Runner::ExitCode)
+                && trial.failure("").is_some_and(|end| end.step == Step::Fail)
+        };
+        has_only_itself && self.first.as_ref().is_some_and(has_exited)
+    }
+
+    fn has_failed(&self) -> bool {
+        self.tests.values().any(|test| test.status() > Status::Passed)
+    }
+
+    /// Whether further seeds would show no more.
+    fn is_hopeless(&self) -> bool {
+        self.first.as_ref().is_some_and(|first| first.is_empty)
+            || self.seeds >= FIRST_SEEDS / 2 && self.never_starts()
+    }
+
+    /// Counts the runs of one seed. Each test counts in the first that has it.
+    fn add(&mut self, Made { trials, is_repeatable }: Made) {
+        let mut counted = BTreeSet::new();
+        for trial in &trials {
+            self.first.get_or_insert_with(|| trial.clone());
+            for (name, end) in trial.tests.iter().filter(|(name, _)| counted.insert(*name)) {
+                self.tests.entry(name.clone()).or_default().add(name, end, trial);
+            }
+            if let Some(error) = trial.error.as_ref().filter(|_| !trial.is_empty) {
+                self.errors.entry(error.clone()).or_default().insert(trial.plan.seed);
+            }
+        }
+        let Some(first) = trials.first() else { return };
+        self.not_deterministic.extend((!is_repeatable).then_some(first.plan.seed));
+        // A program that fails outside its tests on one seed has passed on the others.
+        if let Some(own) =
+            self.tests.get_mut("").filter(|_| !counted.contains(&String::new()) && first.error.is_none())
+        {
+            own.add(
+                "",
+                &super::TestEnd {
+                    step: Step::Pass,
+                    detail: String::new(),
+                    waiters: Vec::new(),
+                    span_ns: 0..0,
+                    lines: 0..0,
+                },
+                first,
+            );
+        }
+    }
+}
+
+/// A seed for some tests of a suite.
+struct Job {
+    suite: usize,
+    seed: u64,
+    only: Vec<String>,
+    skipped: Vec<String>,
+}
+
+struct Made {
+    trials: Vec<Arc<Trial>>,
+    is_repeatable: bool,
+}
+
+/// `work` for each of `items`, on `jobs` threads.
+fn each<T: Sync, R: Send + Sync>(items: &[T], jobs: usize, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    let (next, results) = (AtomicUsize::new(0), Vec::from_iter(items.iter().map(|_| OnceLock::new())));
+    std::thread::scope(|scope| {
+        for _ in 0..jobs.clamp(1, items.len().max(1)) {
+            scope.spawn(|| {
+                let indexes = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
+                indexes
+                    .take_while(|index| *index < items.len())
+                    .for_each(|index| _ = results[index].set(work(&items[index])));
+            });
+        }
+    });
+    results.into_iter().filter_map(OnceLock::into_inner).collect()
+}
+
+struct Search<'a> {
+    suites: &'a [Suite],
+    options: &'a Options<'a>,
+    begun: Instant,
+    results: Vec<Examined>,
+}
+
+impl Search<'_> {
+    /// Whether this `share` of the time is used up, or a signal has come.
+    fn is_late(&self, share: f64) -> bool {
+        (self.options.bench.is_interrupted)()
+            || self.options.time_limit.is_some_and(|limit| self.begun.elapsed() >= limit.mul_f64(share))
+    }
+
+    fn make(&self, job: &Job) -> Result<Made, ScenarioError> {
+        let Options { bench, overrides, twice, ran, .. } = *self.options;
+        let (mut made, mut skipped) = (Made { trials: Vec::new(), is_repeatable: true }, job.skipped.clone());
+        loop {
+            let lists = [(TESTS, &job.only), (SKIP_TESTS, &skipped)]
+                .into_iter()
+                .filter(|(_, names)| !names.is_empty());
+            let lists = lists.map(|(key, names)| (format!("{ROLE}.{key}"), names.join("\n")));
+            let overrides = Vec::from_iter(overrides.iter().cloned().chain(lists));
+            let plan = planner::plan(
+                &self.suites[job.suite].scenario,
+                bench.stack.as_ref(),
+                None,
+                job.seed,
+                &overrides,
+            )?;
+            let trial = bench.run(plan, None)?;
+            // Go before 1.20 can't leave tests out, and says so.
+            if !made.trials.is_empty() && trial.tests.keys().all(String::is_empty) {
+                return Ok(made);
+            }
+            made.is_repeatable &= !twice || bench.run(trial.plan.clone(), None)?.digest == trial.digest;
+            ran(job.suite, &trial);
+            let fatal = Vec::from_iter(trial.fatal().filter(|name| !skipped.contains(name)).cloned());
+            made.trials.push(Arc::new(trial));
+            if fatal.is_empty() || fatal == job.only || made.trials.len() > RESTARTS_MAX || self.is_late(1.0)
+            {
+                return Ok(made);
+            }
+            skipped.extend(fatal);
+        }
+    }
+
+    /// Runs `jobs` until `share` of the time is used up. Returns the suite of each that ran.
+    fn run(&mut self, jobs: &[Job], share: f64) -> Result<Vec<usize>, ScenarioError> {
+        let mut ran = Vec::new();
+        let all = each(jobs, self.options.jobs, |job| (!self.is_late(share)).then(|| self.make(job)));
+        for (job, made) in jobs.iter().zip(all) {
+            match made {
+                None | Some(Err(ScenarioError::Interrupted)) => {}
+                Some(made) => {
+                    self.results[job.suite].add(made?);
+                    ran.push(job.suite);
+                }
+            }
+        }
+        Ok(ran)
+    }
+
+    fn job(&self, suite: usize, round: u64, only: Option<Vec<String>>) -> Job {
+        let (Suite { only: chosen, skipped, .. }, mut left_out) = (&self.suites[suite], Vec::new());
+        if round >= FIRST_SEEDS && only.is_none() {
+            let is_fatal = |name: &String, test: &Test| {
+                test.failure().is_some_and(|trial| trial.fatal().any(|one| one == name))
+            };
+            let broken = self.results[suite]
+                .tests
+                .iter()
+                .filter(|(name, test)| test.status() == Status::Broken && is_fatal(name, test));
+            left_out.extend(broken.map(|(name, _)| name.clone()));
+        }
+        let (only, skipped) = (only.unwrap_or_else(|| chosen.clone()), [&skipped[..], &left_out].concat());
+        Job { suite, seed: self.options.base.wrapping_add(round), only, skipped }
+    }
+
+    /// Runs all tests on each seed.
+    fn run_all(&mut self) -> Result<(), ScenarioError> {
+        let Options { seeds, jobs, fails_fast, .. } = *self.options;
+        let at_once =
+            (jobs * if fails_fast || jobs == 1 { 1 } else { 4 }).div_ceil(self.suites.len()).max(1) as u64;
+        let mut round = 0;
+        while round < seeds {
+            let has_failed = self.results.iter().any(Examined::has_failed);
+            let share = if has_failed { 2.0 / 3.0 } else { 1.0 };
+            let open =
+                Vec::from_iter((0..self.suites.len()).filter(|suite| !self.results[*suite].is_hopeless()));
+            if has_failed && fails_fast || self.is_late(share) || open.is_empty() {
+                break;
+            }
+            let end = round
+                .saturating_add(at_once)
+                .min(if round < FIRST_SEEDS { FIRST_SEEDS } else { seeds })
+                .min(seeds);
+            let pairs = (round..end).flat_map(|round| open.iter().map(move |suite| (*suite, round)));
+            let jobs = Vec::from_iter(pairs.map(|(suite, round)| self.job(suite, round, None)));
+            self.run(&jobs, share)?.into_iter().for_each(|suite| self.results[suite].seeds += 1);
+            round = end;
+        }
+        self.results.iter_mut().filter(|one| !one.is_hopeless()).for_each(|one| one.left = seeds - one.seeds);
+        Ok(())
+    }
+
+    /// Forgets the tests that only hold subtests.
+    fn drop_parents(&mut self) {
+        for (Suite { runner, .. }, Examined { tests, .. }) in self.suites.iter().zip(&mut self.results) {
+            let Some(separator) = runner.separator() else { continue };
+            let above = |name: &String| {
+                Vec::from_iter(name.match_indices(separator).map(|(at, _)| name[..at].to_owned()))
+            };
+            let parents = BTreeSet::from_iter(tests.keys().flat_map(above));
+            tests.retain(|name, test| test.status() > Status::Passed || !parents.contains(name));
+        }
+    }
+
+    /// Runs the new tests of `suite` on as many seeds again.
+    fn run_new(&mut self, suite: usize) -> Result<(), ScenarioError> {
+        let (Some(known), seeds) = (&self.suites[suite].known, self.options.seeds) else { return Ok(()) };
+        let tests = self.results[suite].tests.iter_mut();
+        let new = Vec::from_iter(tests.filter(|(name, test)| {
+            !name.is_empty() && test.status() == Status::Passed && !known.contains(*name)
+        }));
+        if (1..=NEW_MAX).contains(&new.len()) {
+            let mut names = Vec::new();
+            for (name, test) in new {
+                test.is_new = true;
+                names.push(name.clone());
+            }
+            let rounds = seeds..seeds.saturating_add(seeds.min(FURTHER_MAX));
+            self.run(&Vec::from_iter(rounds.map(|round| self.job(suite, round, Some(names.clone())))), 0.8)?;
+        }
+        Ok(())
+    }
+
+    /// Runs the test `name`, which has failed, alone.
+    fn run_suspect(&mut self, suite: usize, name: &str) -> Result<(), ScenarioError> {
+        let (examined, base) = (&self.results[suite], self.options.base);
+        let (test, count) = (&examined.tests[name], self.options.seeds.min(FURTHER_MAX));
+        let is_alone = examined.tests.len() == 1 || name.is_empty();
+        let only = (!is_alone).then(|| vec![name.to_owned()]);
+        let rounds = match test.status() {
+            Status::Failed if is_alone => examined.seeds..FIRST_SEEDS,
+            _ if is_alone => return Ok(()),
+            Status::Broken => 0..1,
+            _ => 0..count.max(FIRST_SEEDS),
+        };
+        let end = rounds.end;
+        self.run(&Vec::from_iter(rounds.map(|round| self.job(suite, round, only.clone()))), 0.85)?;
+        let test = &self.results[suite].tests[name];
+        if test.status() == Status::Flaky && !is_alone && test.rate(|is_alone, _| is_alone).failed == 0 {
+            // As many again, of the kinds on which it has failed.
+            let fails = |round: &u64| test.failure_with(SeedKind::of(base.wrapping_add(*round))).is_some();
+            let rounds = (end..end + 6 * count).filter(fails).take(count as usize);
+            self.run(&Vec::from_iter(rounds.map(|round| self.job(suite, round, only.clone()))), 0.85)?;
+        }
+        Ok(())
+    }
+
+    fn failed(&self) -> Vec<(usize, String)> {
+        let of = |(suite, one): (usize, &Examined)| {
+            let failed =
+                one.tests.iter().filter(|(_, test)| test.status() > Status::Passed && !one.never_starts());
+            Vec::from_iter(failed.map(|(name, _)| (suite, name.clone())))
+        };
+        self.results.iter().enumerate().flat_map(of).collect()
+    }
+
+    /// Finds the cause of each failure if `explains`, and stores its smallest run.
+    fn conclude(&mut self, explains: bool) -> Result<(), ScenarioError> {
+        let (Options { bench, store, time_limit, jobs, .. }, failed) = (self.options, self.failed());
+        let conclude = |(suite, name): &(usize, String)| {
+            let test = &self.results[*suite].tests[name];
+            let until = time_limit
+                .map(|limit| self.begun + limit)
+                .into_iter()
+                .chain([Instant::now() + CAUSE_TIME])
+                .min()?;
+            let cause = (explains && test.status() != Status::Broken)
+                .then(|| Cause::mildest(*bench, test, name, until))
+                .flatten();
+            let smallest = cause.as_ref().map(|cause| &cause.smallest).or(test.failure())?.clone();
+            Some((cause, bench.run(smallest.plan.clone(), Some(store)), smallest))
+        };
+        for ((suite, name), concluded) in failed.iter().zip(each(&failed, *jobs, conclude)) {
+            let examined = &mut self.results[*suite];
+            let (Some((cause, again, smallest)), Some(test)) = (concluded, examined.tests.get_mut(name))
+            else {
+                continue;
+            };
+            test.cause = cause;
+            match again {
+                Err(ScenarioError::Interrupted) => {}
+                again => {
+                    let again = again?;
+                    let differs = again.digest != smallest.digest
+                        && ![&again.digest, &smallest.digest].contains(&&String::new());
+                    examined.not_deterministic.extend(differs.then_some(smallest.plan.seed));
+                    test.stored = again.stored;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Fuzzes `suites`, and returns the results of each. A single seed is a replay, and is followed by no other run.
+///
+/// # Errors
+/// If a suite can't run, or the store can't be written.
+pub fn examine(suites: &[Suite], options: &Options<'_>) -> Result<Vec<Examined>, ScenarioError> {
+    let results = suites.iter().map(|_| Examined::default()).collect();
+    let mut search = Search { suites, options, begun: Instant::now(), results };
+    search.run_all()?;
+    search.drop_parents();
+    if options.seeds > 1 {
+        if search.results.iter().all(|examined| examined.left == 0) {
+            (0..suites.len()).try_for_each(|suite| search.run_new(suite))?;
+        }
+        search.failed().iter().try_for_each(|(suite, name)| search.run_suspect(*suite, name))?;
+        search.drop_parents();
+    }
+    search.conclude(options.seeds > 1)?;
+    Ok(search.results)
+}

@@ -1,0 +1,129 @@
+//! What all runs of a test add up to.
+
+use super::cause::Cause;
+use super::trial::{TestEnd, Trial};
+use crate::store::StoredRun;
+use sim::suite::{SeedKind, TESTS};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// A test that has failed fewer runs, and passed none, may still be flaky.
+const BROKEN_RUNS: u64 = 3;
+
+/// How often a test has failed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Rate {
+    /// Its failures.
+    pub failed: u64,
+    /// Its runs.
+    pub runs: u64,
+}
+
+/// The verdict of a test.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Status {
+    /// It never ran.
+    Skipped,
+    /// It passed each run.
+    Passed,
+    /// It failed some runs, and passed others.
+    Flaky,
+    /// It failed each run, but these were too few to call it broken, or none was plain.
+    Failed,
+    /// It always fails.
+    Broken,
+}
+
+impl Status {
+    /// Its word in results.
+    pub fn word(self) -> &'static str {
+        ["skipped", "passed", "flaky", "failed", "broken"][self as usize]
+    }
+}
+
+/// A test with its results.
+#[derive(Default)]
+pub struct Test {
+    /// By whether it ran alone, and by the kind of the seed.
+    rates: BTreeMap<(bool, SeedKind), Rate>,
+    /// The first run of each of those in which it failed.
+    failures: BTreeMap<(bool, SeedKind), Arc<Trial>>,
+    /// The seeds on which it failed.
+    pub seeds: BTreeSet<u64>,
+    /// The first line of each distinct failure, by its [shape](TestEnd::shape).
+    pub messages: BTreeMap<String, String>,
+    /// Why it was skipped.
+    pub skip: String,
+    /// The simulated time of its first run.
+    pub length_ns: u64,
+    /// Whether the suite's last fuzzing didn't have it.
+    pub is_new: bool,
+    /// Why it is flaky, if that was found out.
+    pub cause: Option<Cause>,
+    /// Its smallest failing run.
+    pub stored: Option<StoredRun>,
+}
+
+impl Test {
+    pub(super) fn add(&mut self, name: &str, end: &TestEnd, trial: &Arc<Trial>) {
+        if !end.step.has_run() {
+            return self.skip.clone_from(&end.detail);
+        }
+        if self.rates.is_empty() {
+            self.length_ns = end.span_ns.end - end.span_ns.start;
+        }
+        let key = (trial.names(TESTS) == [name], trial.kind());
+        let rate = self.rates.entry(key).or_default();
+        rate.runs += 1;
+        if end.step.is_failure() {
+            rate.failed += 1;
+            self.seeds.insert(trial.plan.seed);
+            self.failures.entry(key).or_insert_with(|| trial.clone());
+            let line = || end.detail.lines().next().unwrap_or_default().to_owned();
+            self.messages.entry(format!("{:?}", end.shape())).or_insert_with(line);
+        }
+    }
+
+    /// That of the runs for which `counts` holds, which gets whether it ran alone and the kind of the seed.
+    pub fn rate(&self, counts: impl Fn(bool, SeedKind) -> bool) -> Rate {
+        let all = self.rates.iter().filter(|((is_alone, kind), _)| counts(*is_alone, *kind));
+        all.fold(Rate::default(), |sum, (_, one)| Rate {
+            failed: sum.failed + one.failed,
+            runs: sum.runs + one.runs,
+        })
+    }
+
+    /// Its verdict. One that always fails among the others is broken, even if it passes alone.
+    pub fn status(&self) -> Status {
+        let is_broken = |alone: Option<bool>| {
+            let counts = |is_alone| alone.is_none_or(|alone| alone == is_alone);
+            let (all, plain) =
+                (self.rate(|is, _| counts(is)), self.rate(|is, kind| counts(is) && kind == SeedKind::Plain));
+            let passes_alone = alone.is_none() || self.rate(|is_alone, _| is_alone).failed == 0;
+            all.failed == all.runs && all.runs >= BROKEN_RUNS && plain.runs > 0 && passes_alone
+        };
+        match self.rate(|_, _| true) {
+            Rate { runs: 0, .. } => Status::Skipped,
+            Rate { failed: 0, .. } => Status::Passed,
+            _ if is_broken(None) || is_broken(Some(false)) => Status::Broken,
+            Rate { failed, runs } if failed == runs => Status::Failed,
+            _ => Status::Flaky,
+        }
+    }
+
+    /// Its first failing run of this `kind`, alone if it fails alone.
+    pub fn failure_with(&self, kind: SeedKind) -> Option<&Arc<Trial>> {
+        [true, false].into_iter().find_map(|is_alone| self.failures.get(&(is_alone, kind)))
+    }
+
+    /// The failing run to show: the one whose cause is known, or else the mildest, alone if it fails alone.
+    pub fn failure(&self) -> Option<&Arc<Trial>> {
+        let mildest = || {
+            self.failures
+                .iter()
+                .min_by_key(|((is_alone, kind), _)| (!is_alone, *kind))
+                .map(|(_, trial)| trial)
+        };
+        self.cause.as_ref().map(|cause| &cause.seen).or_else(mildest)
+    }
+}

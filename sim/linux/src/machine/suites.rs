@@ -1,0 +1,142 @@
+//! See [`crate::suites`].
+
+use super::host::Host;
+use super::inspect::running_host;
+use super::page::call;
+use super::process::Process;
+use super::process::signals::bit;
+use super::process::thread::Thread;
+use super::stacks::go::Tables;
+use crate::inspect::Wait;
+use crate::suites::Waiter;
+use sim::fault::stalls::Frame;
+use std::rc::Rc;
+use std::time::Duration;
+
+/// The least time that a suite's read of a monotonic clock takes. It stands for the code between two reads: otherwise a timer of
+/// a microsecond is never due at once, and Go sleeps a millisecond for it.
+pub(super) const CLOCK_READ_NS: u64 = 1000;
+
+/// What a goroutine does in a function whose name has these words, and whether only another goroutine can wake it.
+const WAITS: [(&str, &str, bool); 11] = [
+    ("poll.runtime_", "waits for input or output", false),
+    ("time.Sleep", "sleeps", false),
+    ("runtime.chansend", "sends to a channel", true),
+    ("runtime.chanrecv", "receives from a channel", true),
+    ("runtime.selectgo", "waits in `select`", true),
+    ("runtime.block", "waits in an empty `select`", true),
+    ("SemacquireRWMutex", "locks a read-write mutex", true),
+    ("SemacquireMutex", "locks a mutex", true),
+    ("notifyListWait", "waits for a condition variable", true),
+    ("SemacquireWaitGroup", "waits for a wait group", true),
+    ("sync.runtime_Semacquire", "waits for a semaphore", true),
+];
+
+/// The test `name` begins. Stalls and pauses start afresh.
+pub fn begin_test(name: &str) {
+    running_host().inspect(|host| host.begin_test(name));
+}
+
+/// Keeps the thread that has just printed a line from going on for `time`.
+pub fn hold_printer(time: Duration) {
+    if let Some(host) = running_host() {
+        host.stalls.lingerer.set(Some((host.shared.with(|page| page.running as usize), time)));
+    }
+}
+
+/// The calls of the goroutine that prints a line just now, if its program is written in Go.
+pub fn printer() -> Vec<Frame> {
+    let frames = |host: Rc<Host>| {
+        let slot = host.shared.with(|page| page.running as usize);
+        let process =
+            processes(&host).into_iter().find(|process| process.threads.borrow().contains_key(&slot))?;
+        let (pid, caller) = (process.pid.get(), host.shared.slot(slot, |slot| slot.caller));
+        Some(Tables::cached(pid)?.frames(pid, caller.map(|word| word as usize)))
+    };
+    running_host().and_then(frames).unwrap_or_default()
+}
+
+/// Sends `signal` to each process that has a handler for it.
+pub fn signal_handlers(signal: i32) {
+    let all = running_host().map(|host| processes(&host)).unwrap_or_default();
+    let handlers = all.iter().filter(|process| process.dispositions.get().handled & bit(signal) != 0);
+    handlers.for_each(|process| process.signal(signal));
+}
+
+/// The numbers of the goroutines of the first process.
+pub fn goroutines() -> Vec<u64> {
+    let of_first = |host: Rc<Host>| {
+        let pid = processes(&host).first()?.pid.get();
+        Some(Tables::cached(pid)?.goroutines(pid).iter().map(|goroutine| goroutine.number).collect())
+    };
+    running_host().and_then(of_first).unwrap_or_default()
+}
+
+/// The goroutines of programs in Go that wait, and the threads of other programs.
+pub fn waiters() -> Vec<Waiter> {
+    let (mut all, processes) = (Vec::new(), running_host().map(|host| processes(&host)).unwrap_or_default());
+    for (index, process) in processes.iter().enumerate() {
+        let mut own = process.waiting_goroutines();
+        if own.is_empty() {
+            let threads = Vec::from_iter(process.threads.borrow().values().cloned());
+            own = threads.iter().map(|thread| thread.as_waiter()).collect();
+        } else if index > 0 {
+            for waiter in &mut own {
+                (waiter.name, waiter.blocked) =
+                    (format!("{} of process {}", waiter.name, process.number), None);
+            }
+        }
+        all.append(&mut own);
+    }
+    all
+}
+
+fn processes(host: &Host) -> Vec<Rc<Process>> {
+    let Ok(all) = host.processes.try_borrow() else { return Vec::new() };
+    all.values().filter(|process| !process.is_over()).cloned().collect()
+}
+
+impl Process {
+    /// Without those of the runtime itself.
+    pub(super) fn waiting_goroutines(&self) -> Vec<Waiter> {
+        let pid = self.pid.get();
+        let Some(tables) = Tables::cached(pid) else { return Vec::new() };
+        let waiter = |number: u64, frames: Vec<Frame>| {
+            // Each goroutine begins in the runtime, whose file shows where Go's own library is.
+            let library = frames.last()?.file.strip_suffix("runtime/asm_amd64.s");
+            let is_own = |frame: &Frame| match library {
+                Some("") => frame.file.split('/').next().is_some_and(|first| first.contains('.')),
+                library => library.is_none_or(|library| !frame.file.starts_with(library)),
+            };
+            let inner = frames.iter().take_while(|frame| !is_own(frame));
+            let known = inner
+                .filter_map(|frame| WAITS.iter().find(|(words, ..)| frame.function.contains(words)))
+                .next();
+            let (_, wait, is_blocked) = known.copied().unwrap_or(("", "waits", false));
+            let has_own = frames.iter().any(is_own);
+            let (name, blocked) = (format!("goroutine {number}"), (is_blocked && has_own).then_some(number));
+            let is_shown = has_own || frames.iter().any(|frame| frame.function.starts_with("testing."));
+            is_shown.then(|| Waiter { name, wait: wait.to_owned(), blocked, frames })
+        };
+        let mut all = tables.goroutines(pid);
+        all.sort_by_key(|goroutine| goroutine.number);
+        all.into_iter().filter_map(|one| waiter(one.number, tables.frames(pid, one.waits_at?))).collect()
+    }
+}
+
+impl Thread {
+    fn as_waiter(&self) -> Waiter {
+        let wait = match self.awaited().0 {
+            Wait::Core => "computes".to_owned(),
+            Wait::Time => "sleeps".to_owned(),
+            Wait::Mutex(owner) => format!("locks a mutex that thread {owner} holds"),
+            Wait::Thread(other) => format!("waits for the end of thread {other}"),
+            Wait::Futex(_) => "waits for a lock, a channel or a condition variable".to_owned(),
+            Wait::Child => "waits for a child process".to_owned(),
+            _ => format!("waits in `{}`", call::name(self.last_call.get().number).unwrap_or("a call")),
+        };
+        let name = format!("thread {} ({})", self.number, self.process.name(Some(self.number)));
+        let frames = self.frames(self.process.host.shared.slot(self.slot, |slot| slot.registers));
+        Waiter { name, wait, blocked: None, frames }
+    }
+}

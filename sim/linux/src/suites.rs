@@ -1,0 +1,18 @@
+//! What the runner of a suite needs of its program's machine. All of it works on the current node.
+
+pub use crate::machine::suites::{begin_test, goroutines, hold_printer, printer, signal_handlers, waiters};
+
+use sim::fault::stalls::Frame;
+
+/// A thread or goroutine that waits.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Waiter {
+    /// Such as `goroutine 7`.
+    pub name: String,
+    /// What it does, such as `receives from a channel`.
+    pub wait: String,
+    /// Its number, if it is a goroutine that only another one can wake, and runs code outside Go's own library.
+    pub blocked: Option<u64>,
+    /// Its calls, the innermost first.
+    pub frames: Vec<Frame>,
+}

@@ -1,0 +1,250 @@
+//! Follows a suite from test to test, and says what became of those that its program never finished.
+
+use super::{Suite, go, libtest};
+use crate::End;
+use linux::suites::Waiter;
+use sim::duration_text::readable;
+use sim::fault::stalls::Frame;
+use sim::history::{Fact, ProgramEnd};
+use sim::suite::{Runner, Step};
+use sim::{control, node};
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+/// The time that goroutines have to end after the last test, and the interval of looks whether that has come.
+const SETTLING: Duration = Duration::from_secs(60);
+const LOOK: Duration = Duration::from_secs(30);
+/// The most threads that a failure records, the most lines of its detail, and the most characters of each.
+const WAITERS_MAX: usize = 200;
+pub(super) const LINES_MAX: usize = 40;
+const LINE_CHARS_MAX: usize = 400;
+
+/// What a line of a runner says.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Report {
+    Test(String, Step, String),
+    /// The test waits for others to end.
+    Rests(String),
+    /// The runtime has found a hang, and says so.
+    Hang(String),
+    /// All tests have ended.
+    Done,
+}
+
+pub(super) struct Progress {
+    suite: Suite,
+    go: go::Reader,
+    libtest: libtest::Reader,
+    running: Vec<String>,
+    /// When a test last began or ended.
+    moved: Duration,
+    has_begun: bool,
+    has_run: bool,
+    has_failed: bool,
+    has_hung: bool,
+    /// Whether a hook has reported threads.
+    has_waiters: bool,
+    first_skip: Option<String>,
+    last_lines: VecDeque<String>,
+    /// By goroutine, the test that started it; `None` for those before the first test.
+    owners: BTreeMap<u64, Option<String>>,
+    settled: Option<Duration>,
+}
+
+fn record_waiters(all: impl IntoIterator<Item = Waiter>) {
+    for Waiter { name, wait, frames, .. } in all.into_iter().take(WAITERS_MAX) {
+        node::record(Fact::Waiter { thread: name, wait, stack: Frame::text(&frames) });
+    }
+}
+
+impl Progress {
+    pub(super) fn new(suite: Suite) -> Self {
+        Self {
+            suite,
+            go: go::Reader::default(),
+            libtest: libtest::Reader::default(),
+            running: Vec::new(),
+            moved: control::now(),
+            has_begun: false,
+            has_run: false,
+            has_failed: false,
+            has_hung: false,
+            has_waiters: false,
+            first_skip: None,
+            last_lines: VecDeque::new(),
+            owners: BTreeMap::new(),
+            settled: None,
+        }
+    }
+
+    /// Whether its program reports its threads itself.
+    pub(super) fn has_hook(&self) -> bool {
+        matches!(self.suite.runner, Runner::Pytest | Runner::Unittest | Runner::Facts)
+    }
+
+    pub(super) fn is_overdue(&self) -> bool {
+        self.moved + self.suite.limit <= control::now()
+    }
+
+    pub(super) fn next_look(&self) -> Duration {
+        let for_leaks = self.suite.checks_leaks.then(|| self.settled.unwrap_or(control::now() + LOOK));
+        for_leaks.unwrap_or(Duration::MAX).min(self.moved + self.suite.limit)
+    }
+
+    /// Reads a line of the program, and gives `say` what it has for people.
+    pub(super) fn hear(&mut self, line: &str, say: &dyn Fn(&str)) {
+        let reports = match self.suite.runner {
+            Runner::Go => {
+                say(&line.replace(go::MARKER, ""));
+                self.go.read(line, &|| go::is_assertion(&linux::suites::printer()))
+            }
+            Runner::Libtest => self.libtest.read(line, say),
+            Runner::ExitCode => return say(line),
+            _ => self.read_fact(line, say),
+        };
+        if reports.is_empty() && !line.contains(r#"{"fact""#) {
+            self.last_lines.drain(..self.last_lines.len().saturating_sub(LINES_MAX / 2));
+            self.last_lines.push_back(line.to_owned());
+        }
+        reports.into_iter().for_each(|report| self.follow(report));
+    }
+
+    /// A hook's fact may follow what a test has printed without a line break.
+    fn read_fact(&mut self, line: &str, say: &dyn Fn(&str)) -> Vec<Report> {
+        let (before, rest) = line.split_at(line.find(r#"{"fact""#).unwrap_or(0));
+        let fact = clients::fact(rest);
+        self.has_waiters |= matches!(fact, Some(Fact::Waiter { .. }));
+        if !before.is_empty() {
+            say(before);
+        }
+        let Some(Fact::Test { name, step, detail }) = fact else {
+            say(rest);
+            return Vec::new();
+        };
+        let Some(step) = Step::named(&step) else {
+            node::record(Fact::RunError {
+                reason: format!("the test `{name}` has the unknown step `{step}`"),
+            });
+            return Vec::new();
+        };
+        vec![Report::Test(name, step, detail)]
+    }
+
+    fn follow(&mut self, report: Report) {
+        match report {
+            Report::Test(name, step, detail) if self.suite.wants(&name) => self.record(name, step, &detail),
+            Report::Test(..) => self.moved = control::now(),
+            Report::Rests(name) => self.running.retain(|known| *known != name),
+            Report::Hang(why) => self.hang(Some(why)),
+            Report::Done if self.suite.checks_leaks => {
+                self.settled = Some(control::now() + SETTLING);
+                linux::suites::hold_printer(SETTLING + Duration::from_secs(1));
+            }
+            Report::Done => {}
+        }
+    }
+
+    fn record(&mut self, name: String, step: Step, detail: &str) {
+        if self.suite.checks_leaks && (!self.has_begun || step.has_run()) {
+            for goroutine in linux::suites::goroutines() {
+                self.owners.entry(goroutine).or_insert_with(|| self.has_begun.then(|| name.clone()));
+            }
+        }
+        self.running.retain(|known| *known != name);
+        if step == Step::Begin {
+            linux::suites::begin_test(&name);
+            self.running.push(name.clone());
+            self.last_lines.clear();
+        } else if step == Step::Skip {
+            let why = detail.lines().next().map_or(String::new(), |line| format!(": {line}"));
+            self.first_skip.get_or_insert(format!("`{name}` is skipped{why}"));
+        }
+        (self.moved, self.has_begun) = (control::now(), true);
+        self.has_run |= step.has_run();
+        self.has_failed |= step.is_failure();
+        let lines =
+            detail.lines().take(LINES_MAX).map(|line| String::from_iter(line.chars().take(LINE_CHARS_MAX)));
+        node::record(Fact::Test {
+            name,
+            step: step.word().to_owned(),
+            detail: Vec::from_iter(lines).join("\n"),
+        });
+    }
+
+    /// The tests that run, and have no subtest that does.
+    fn innermost(&mut self) -> Vec<String> {
+        let all = std::mem::take(&mut self.running);
+        let has_child = |name: &String| all.iter().any(|other| self.suite.runner.is_below(other, name));
+        all.iter().filter(|name| !has_child(name)).cloned().collect()
+    }
+
+    /// Records that the running tests hang, or else the program does.
+    pub(super) fn hang(&mut self, why: Option<String>) {
+        let limit = readable(self.suite.limit.as_nanos() as u64);
+        let why = why.unwrap_or(format!("it hasn't ended within {limit}; if it needs longer, raise `drain`"));
+        self.go.flush().into_iter().for_each(|report| self.follow(report));
+        let mut names = self.innermost();
+        if names.is_empty() {
+            names.push(String::new());
+        }
+        if !self.has_waiters {
+            record_waiters(linux::suites::waiters());
+        }
+        names.into_iter().for_each(|name| self.record(name, Step::Hang, &why));
+        self.has_hung = true;
+    }
+
+    /// Records the goroutines that tests have left behind, once these have had their time.
+    pub(super) fn look_for_leaks(&mut self) {
+        if self.settled.take_if(|settled| *settled <= control::now()).is_none() {
+            return;
+        }
+        // A goroutine that has begun after the last test is the child of one that was left.
+        let last = self.owners.values().rev().flatten().next().cloned().unwrap_or_default();
+        let mut by_test = BTreeMap::<String, Vec<Waiter>>::new();
+        for waiter in linux::suites::waiters() {
+            let owner = waiter
+                .blocked
+                .and_then(|number| self.owners.get(&number).cloned().unwrap_or(Some(last.clone())));
+            owner.into_iter().for_each(|test| by_test.entry(test).or_default().push(waiter.clone()));
+        }
+        for (test, waiters) in by_test {
+            let count = sim::text::counted(waiters.len(), "goroutine");
+            record_waiters(waiters);
+            self.record(test, Step::Leak, &format!("{count} still blocked a minute after the last test"));
+        }
+    }
+
+    /// The program has ended. Returns how the node is to take that.
+    pub(super) fn end(&mut self, end: End) -> End {
+        if self.suite.runner == Runner::ExitCode {
+            return end;
+        }
+        self.go.flush().into_iter().for_each(|report| self.follow(report));
+        let how = match end {
+            End::Exited(code) => ProgramEnd::Exited(code),
+            End::Signalled(signal) => ProgramEnd::Signalled(linux::signal_name(signal)),
+        };
+        let detail = self
+            .go
+            .fatal()
+            .unwrap_or_else(|| format!("{how}\n{}", Vec::from(self.last_lines.clone()).join("\n")));
+        let mut names = self.innermost();
+        // Of tests that run side by side, Go's stack names the one that has crashed.
+        let is_named =
+            |name: &String| detail.contains(&format!(".{}", name.split('/').next().unwrap_or_default()));
+        if self.suite.runner == Runner::Go && names.iter().any(is_named) {
+            names.retain(is_named);
+        }
+        if !self.has_hung && !self.go.has_blamed() {
+            names.into_iter().for_each(|name| self.record(name, Step::Crash, &detail));
+        }
+        // Python's runners exit with 5 if they have found no test.
+        if !self.has_run && matches!(end, End::Exited(0 | 5)) {
+            let why = self.first_skip.as_deref().unwrap_or("none matches its filter");
+            node::record(Fact::RunError { reason: format!("it ran no test ({why})") });
+            return End::Exited(0);
+        }
+        if self.has_failed { End::Exited(0) } else { end }
+    }
+}
