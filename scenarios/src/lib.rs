@@ -133,6 +133,8 @@ pub mod suite;
 pub mod target;
 #[cfg(not(live))]
 pub mod trunk;
+#[cfg(not(live))]
+pub mod twin;
 pub mod usual;
 pub mod value;
 
