@@ -68,6 +68,8 @@ mod stack;
 #[cfg(not(live))]
 mod starts;
 #[cfg(not(live))]
+mod suites;
+#[cfg(not(live))]
 mod turns;
 
 pub use clients;

@@ -60,7 +60,7 @@ pub(super) struct Module {
     pub(super) code: Arc<Code>,
     /// What the process adds to the file's addresses.
     pub(super) shift: u64,
-    pub(super) go: Option<Rc<Tables>>,
+    pub(super) go: Option<Arc<Tables>>,
     /// By address.
     known: RefCell<BTreeMap<u64, (Origin, Option<Rule>)>>,
 }
