@@ -105,7 +105,7 @@ pub fn check(deployment: &Deployment) -> Result<(), String> {
 
 /// Whether the flows are learned, and their messages are being followed.
 pub fn has_flows() -> bool {
-    PHASE.get() == Phase::Following
+    PHASE.get() == Phase::Learned
 }
 
 /// Ends when the flows of the programs are learned, which serve once they are `ready`.
