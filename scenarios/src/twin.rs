@@ -129,6 +129,10 @@ impl Comparison {
         let plan = &shrunk.plan;
         self.twins = twins.len();
         self.functions = suspects::functions(plan, failing, twins);
+        if self.harmless_after_ns.is_none() {
+            // The nearest twin lacks a whole step, such as a restart. What that runs in a passing twin too is no suspect.
+            self.functions.retain(|function| function.lacking == twins.len());
+        }
         self.logged = suspects::logged(plan, failing, twins);
         if self.logged.is_empty() && self.harmless_after_ns.is_some() {
             // A twin without an earlier step may do the same damage, with nothing to lose.

@@ -55,7 +55,7 @@ pub(crate) fn details(comparison: &Comparison, is_whole: bool) -> Vec<Block> {
     let title = "suspects: code that the nearest passing twin doesn't run";
     blocks.extend(listed(title, "function", functions.iter().map(function).collect(), is_whole));
     if functions.is_empty() && *twins > 0 && gaps.is_empty() {
-        blocks.push(Block::Text("the nearest passing twin runs all the code that this run does".to_owned()));
+        blocks.push(Block::Text("no code is a suspect, since passing twins run all of it too".to_owned()));
     }
     let line =
         |one: &Logged| Row::of([moment(one.at_ns), one.node.clone(), one_line(&one.line, LETTERS_MOST)]);

@@ -52,6 +52,8 @@ pub(crate) struct Footprint {
     next_check_ns: Cell<u64>,
     /// Once shares are [fixed](fix_shares): the part of its memory that counts for other processes.
     pub(super) of_others: Cell<u64>,
+    /// The pages of its code that only hogwash has written to.
+    unseen: Cell<u64>,
 }
 
 impl Footprint {
@@ -138,8 +140,17 @@ impl Process {
         let text = self.kernels_text("smaps_rollup");
         ["Anonymous:", "Pss_Anon:"].map(|name| {
             let line = text.lines().find_map(|line| line.strip_prefix(name));
-            line.and_then(|line| line.trim().strip_suffix(" kB")?.trim().parse().ok()).unwrap_or(0) * 1024
+            let kib: Option<u64> = line.and_then(|line| line.trim().strip_suffix(" kB")?.trim().parse().ok());
+            (kib.unwrap_or(0) * 1024).saturating_sub(self.footprint.unseen.get())
         })
+    }
+
+    /// Lets `patch` change the code of its new program. The pages that this copies don't count, since programs report their memory.
+    pub(crate) fn patch_unseen(&self, patch: impl FnOnce()) {
+        self.footprint.unseen.set(0);
+        let [before, _] = self.written_bytes();
+        patch();
+        self.footprint.unseen.set(self.written_bytes()[0].saturating_sub(before));
     }
 
     /// Notes what it shares now, unless that is [fixed](fix_shares) already.

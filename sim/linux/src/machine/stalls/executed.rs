@@ -206,13 +206,14 @@ impl Thread {
             return;
         }
         state.modules.update(&self.process);
-        for module in &state.modules.all {
-            let gap = module.gap().or_else(|| {
-                let has_failed =
-                    !state.is_traced && module.is_executable() && self.trace_module(module).is_err();
-                has_failed.then(|| "this host lets nobody change a program's code".to_owned())
+        note(|trace| trace.gaps.extend(state.modules.all.iter().filter_map(|module| module.gap())));
+        if !state.is_traced {
+            let mut traced = state.modules.all.iter().filter(|module| module.is_executable() && module.gap().is_none());
+            self.process.patch_unseen(|| {
+                if traced.any(|module| self.trace_module(module).is_err()) {
+                    note(|trace| _ = trace.gaps.insert("this host lets nobody change a program's code".to_owned()));
+                }
             });
-            note(|trace| trace.gaps.extend(gap));
         }
         state.is_traced = true;
     }
