@@ -1,6 +1,6 @@
 //! Errors of a run: limits of hogwash, defects of the host, faults without a target, and tests that ran nothing. What follows one is no verdict.
 
-use crate::formation::Formation;
+use crate::formation::{Formation, StandIns};
 use crate::names::Names;
 use crate::test_runners::Summaries;
 use crate::tolerances::LOG_LAST_NS;
@@ -8,6 +8,7 @@ use sim::fault::{Inject, SWEPT};
 use sim::history::{Down, Event, Fact, NodeIndex};
 use sim::plan::Plan;
 use sim::stack::listed_roles;
+use sim::suite::Runner;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How programs report `ENOSYS`.
@@ -23,6 +24,7 @@ pub(crate) fn failed_command(fact: &Fact) -> Option<&str> {
 pub(crate) struct RunErrors {
     names: Names,
     formation: Formation,
+    stand_ins: StandIns,
     roles: Vec<String>,
     /// The roles whose leader a fault of the scenario needs.
     targets: Vec<String>,
@@ -35,7 +37,7 @@ pub(crate) struct RunErrors {
     is_disturbed: bool,
     /// The first command that failed before that.
     failed_command: Option<String>,
-    /// What the nodes say of their tests, in a run with stalls.
+    /// What the nodes say of their tests, in a run with stalls whose runner isn't known.
     summaries: Option<BTreeMap<NodeIndex, Summaries>>,
     /// Its time and reason.
     pub(crate) first: Option<(u64, String)>,
@@ -45,9 +47,14 @@ impl RunErrors {
     pub(crate) fn new(plan: &Plan) -> Self {
         // A sweep has seen a leader without its faults, so these may be why there is none.
         let told = plan.faults.iter().filter(|fault| !fault.name.starts_with(SWEPT));
+        let runners =
+            Vec::from_iter(plan.nodes.iter().filter_map(|node| Runner::of(&plan.settings, &node.role)));
+        let has_stalls = plan.faults.iter().any(|fault| matches!(fault.inject, Inject::Stall(_)));
+        let has_summaries = runners.contains(&Runner::ExitCode) || runners.is_empty() && has_stalls;
         Self {
             names: Names::of(plan),
             formation: Formation::new(plan),
+            stand_ins: StandIns::new(plan),
             roles: plan.nodes.iter().map(|node| node.role.clone()).collect(),
             targets: told.flat_map(|fault| plan.leaders_needed(fault)).collect(),
             led: BTreeSet::new(),
@@ -55,11 +62,7 @@ impl RunErrors {
             commands: plan.faults.iter().map(|fault| matches!(fault.inject, Inject::Command(_))).collect(),
             is_disturbed: false,
             failed_command: None,
-            summaries: plan
-                .faults
-                .iter()
-                .any(|fault| matches!(fault.inject, Inject::Stall(_)))
-                .then(BTreeMap::new),
+            summaries: has_summaries.then(BTreeMap::new),
             first: None,
         }
     }
@@ -67,6 +70,11 @@ impl RunErrors {
     pub(crate) fn observe(&mut self, event: &Event) {
         if let Some(reason) = self.formation.error(event, &self.names).or_else(|| self.error(event)) {
             self.first.get_or_insert((event.at_ns, reason));
+        }
+        if let Some(error) = self.stand_ins.error(event, &self.names)
+            && self.first.as_ref().is_none_or(|(first_ns, _)| error.0 < *first_ns)
+        {
+            self.first = Some(error);
         }
         if let Some(text) = failed_command(&event.fact).filter(|_| !self.is_disturbed) {
             self.failed_command.get_or_insert(format!("{}: {text}", self.names.name(event.node)));

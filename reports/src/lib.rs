@@ -85,6 +85,8 @@ pub fn main_serving(stack: impl Stack, served: &'static [(&'static str, u32)]) -
     let matches = command.try_get_matches_from_mut(arguments()).unwrap_or_else(|error| error.exit());
     let cli = cli::Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.format(&mut command).exit());
     #[cfg(not(live))]
+    let cli = commands::move_store(cli);
+    #[cfg(not(live))]
     let window = match &cli.verb {
         Some(cli::Verb::Replay(arguments)) => arguments.log.clone(),
         _ => None,

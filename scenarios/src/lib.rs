@@ -71,6 +71,8 @@
 #[cfg(not(live))]
 mod aims;
 #[cfg(not(live))]
+pub mod assertions;
+#[cfg(not(live))]
 mod boot;
 pub mod case;
 pub mod costs;
@@ -127,6 +129,9 @@ pub mod shrink;
 pub mod statics;
 pub mod store;
 mod stratified;
+#[cfg(not(live))]
+#[doc(hidden)]
+pub mod suite;
 pub mod target;
 #[cfg(not(live))]
 pub mod trunk;

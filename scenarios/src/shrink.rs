@@ -16,7 +16,7 @@ mod ends;
 mod gates;
 mod pace;
 mod passes;
-mod stalls;
+pub(crate) mod stalls;
 mod tester;
 
 pub use pace::work;

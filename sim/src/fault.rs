@@ -9,13 +9,15 @@ pub use crate::fault_effect::{Counted, Effect};
 pub use crate::fault_stall::Stall;
 pub use crate::file_pattern::FilePattern;
 #[cfg(not(live))]
+pub use crate::simulated::faults::pause::{EXEMPTIONS, are_stopping, exempt, pause, resume};
+#[cfg(not(live))]
 pub use crate::simulated::faults::{
     at_call, at_call_on, begun, has_commands, hit_nodes, more_than, next_command, set_silent, waits_for_calls,
 };
 pub use crate::trigger::call::{CALLS, CALLS_OF_CONNECTIONS, CALLS_OF_FILES, Call, RARE_CALL};
 pub use crate::trigger::member::{Leaders, Member};
-pub use crate::trigger::message;
 pub use crate::trigger::{After, Cause, LEADER_OF, Load, Sequence, Trigger, WHERE_IT_HAPPENED};
+pub use crate::trigger::{message, turns};
 pub use common::{Chance, Links, On, OnChance, Share};
 pub use kind::{Field, Group, Hits, Kind, Outage, Range, Text};
 pub use kinds::*;

@@ -1,12 +1,43 @@
 //! The places where only a guess makes an outcome mild or right. A bug looks just the same there, so they are not judged.
 
+use super::difference::number;
 use super::evidence::are_other_words;
-use super::mask::VOLATILE;
+use super::mask::{self, Mask, VOLATILE};
 use super::oracle::ANSWERS;
-use super::{Change, Comparison, Difference, Disturbance, Mismatch, Outcome, Part, Reason, Value, accepting};
+use super::{
+    Change, Comparison, Difference, Disturbance, Mismatch, Outcome, Part, Reason, Value, accepting, label,
+};
 use crate::damage::Damage;
+use std::collections::BTreeSet;
+
+/// A number below this is no time since 1970.
+const COUNT_MAX: f64 = 1e9;
 
 impl Comparison {
+    /// The fields with counts or amounts that differ between the references too, such as a counter in memory. They are masked like
+    /// times and IDs, so a wrong value there passes.
+    pub fn masked_numbers(&self) -> BTreeSet<String> {
+        let mask = Mask::of(self.trial.references.iter());
+        let (mut numbers, mut others) = (BTreeSet::new(), BTreeSet::new());
+        for repeat in self.trial.references.iter().flat_map(|one| &one.repeats) {
+            let is_id = |((part, path), _): &((&Part, &str), &str)| {
+                self.context.id_columns.get(part.name()).is_some_and(|column| column == path)
+            };
+            let ids = BTreeSet::from_iter(mask::fields(&repeat.entries).filter(is_id).map(|(_, id)| id));
+            for (place, value) in mask::fields(&repeat.entries) {
+                if number(Some(value)).is_none_or(|value| value.abs() >= COUNT_MAX) {
+                    others.insert(place);
+                } else if mask.hides(place, value) && !ids.contains(value) {
+                    numbers.insert(place);
+                }
+            }
+        }
+        numbers
+            .difference(&others)
+            .map(|(part, path)| format!("{} in {}", label(path), part.name()))
+            .collect()
+    }
+
     /// The doubts about an outcome with these `differences`, of which none fails.
     pub(super) fn doubts(&self, differences: &[Difference]) -> Vec<Difference> {
         let of_rows = differences.iter().filter_map(|one| {

@@ -74,6 +74,10 @@ impl<'a> Mask<'a> {
         Self { stable }
     }
 
+    pub(super) fn hides(&self, place: Place<'a>, value: &str) -> bool {
+        self.stable.get(&place).is_some_and(|stable| !stable.contains(value))
+    }
+
     pub(super) fn apply(&self, entries: &[Entry]) -> Parts {
         let mut parts = Parts::new();
         for entry in entries {
@@ -95,9 +99,11 @@ impl<'a> Mask<'a> {
 }
 
 fn values(outcome: &Outcome) -> BTreeSet<(Place<'_>, &str)> {
-    let fields =
-        outcome.entries.iter().flat_map(|entry| entry.fields.iter().map(move |field| (entry, field)));
-    fields
-        .filter_map(|(entry, (path, value))| Some(((&entry.part, path.as_str()), value.as_deref()?)))
-        .collect()
+    fields(&outcome.entries).collect()
+}
+
+/// The values of `entries` that aren't null.
+pub(super) fn fields(entries: &[Entry]) -> impl Iterator<Item = (Place<'_>, &str)> {
+    let fields = entries.iter().flat_map(|entry| entry.fields.iter().map(move |field| (entry, field)));
+    fields.filter_map(|(entry, (path, value))| Some(((&entry.part, path.as_str()), value.as_deref()?)))
 }

@@ -5,7 +5,9 @@ mod around;
 mod causes;
 mod failures;
 mod lines;
-mod test_program;
+mod suite;
+
+pub(crate) use suite::move_store;
 
 use crate::batch::selection::{self, Selection};
 use crate::batch::{exercised, remote};
@@ -36,11 +38,18 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     if arguments.around {
         return around::around(program, arguments);
     }
-    let selection = select(program, arguments)?;
+    let suites =
+        (!arguments.program.is_empty()).then(|| suite::Suites::build(program, arguments)).transpose()?;
+    if let Some(suites) = suites.as_ref().filter(|suites| suites.has_verdicts()) {
+        return suites.fuzz();
+    }
+    let selection = select(program, arguments, suites.as_ref())?;
+    #[cfg(not(hogwash_lean))]
+    let selection = super::survive::begin_with(program, arguments, selection)?;
     let shrink_for = causes::time(arguments.shrink_for)?;
     let started = started(arguments, &selection)?;
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;
-    show_software(program, &batch);
+    show_software(program, &batch)?;
     if let Some(url) = &arguments.publish {
         remote::fetch(url, &program.common.store)?;
     }
@@ -92,6 +101,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     if arguments.sweep {
         causes::trace(program, &summary.failures, shrink_for)?;
     }
+    suites.iter().try_for_each(|suites| suites.explain(&summary))?;
     if let Some(url) = &arguments.publish {
         let files = remote::publish(&program.common.store, url)?;
         eprintln!("{} of this store are in {url} now", counted(files, "file"));
@@ -100,7 +110,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
 }
 
 /// Says what the systems of the batch are taken for, and which versions of known products they run. Drawn limits are in each run's own summary.
-fn show_software(program: &Program, batch: &Batch) {
+fn show_software(program: &Program, batch: &Batch) -> Result<()> {
     let stack = program.stack.as_ref();
     for Target { scenario, variant } in &batch.targets {
         let Ok(mut plan) = planner::plan(scenario, stack, variant.as_deref(), 0, &batch.overrides) else {
@@ -110,6 +120,7 @@ fn show_software(program: &Program, batch: &Batch) {
             scenario.settings.contains_key(name) || batch.overrides.iter().any(|(key, _)| key == name)
         };
         plan.settings.retain(|name, _| !name.ends_with(".limits") || is_given(name));
+        software::check_release(program, &plan)?;
         let all = programs::software(&plan, stack);
         let lines =
             [crate::run::system::of(&plan), software::of(&all)].map(|it| conclusion::summary(&it)).concat();
@@ -127,13 +138,13 @@ fn show_software(program: &Program, batch: &Batch) {
             println!("{}", harmless(&format!("{} runs:\n{}", scenario.name, lines.join("\n"))));
         }
     }
+    Ok(())
 }
 
-fn select(program: &Program, arguments: &FuzzArgs) -> Result<Selection> {
+fn select(program: &Program, arguments: &FuzzArgs, suites: Option<&suite::Suites<'_>>) -> Result<Selection> {
     let import = |word: &str| crate::compose::scenario(program, word, !arguments.sweep);
-    if !arguments.program.is_empty() {
-        let file = test_program::scenario(&arguments.program, &program.store())?;
-        let selection = selection::select(program.stack.as_ref(), &[file], &[], import)?;
+    if let Some(suites) = suites {
+        let selection = selection::select(program.stack.as_ref(), &suites.files(), &[], import)?;
         return Ok(Selection { regressions: Vec::new(), unreadable: Vec::new(), ..selection });
     }
     let wanted =
@@ -151,22 +162,17 @@ fn select(program: &Program, arguments: &FuzzArgs) -> Result<Selection> {
     Ok(selection)
 }
 
-fn overrides(arguments: &FuzzArgs) -> Vec<(String, String)> {
-    let stalls = arguments.stalls.then(|| (sim::fault::stalls::KEY.to_owned(), "on".to_owned()));
-    stalls.into_iter().chain(crate::cli::runs::overrides(&arguments.set, arguments.errors_for)).collect()
-}
-
 fn started(arguments: &FuzzArgs, selection: &Selection) -> Result<Started> {
     let seed_of_commit = arguments.seed_from_commit.as_deref().map(fuzz::seed_of_commit);
     Ok(Started {
         files: selection.files.clone(),
-        set: overrides(arguments),
+        set: arguments.overrides(),
         seed_of_commit: seed_of_commit.transpose().map_err(anyhow::Error::msg)?,
         commit: reproduce::commit().map(str::to_owned),
         open: selection.scenarios.iter().flat_map(|one| &one.faults).any(|fault| fault.harm.kind().is_none()),
         unreadable: selection.unreadable.clone(),
         arguments: std::env::args().skip(1).collect(),
-        program: test_program::portable(&arguments.program),
+        program: suite::portable(&arguments.program),
     })
 }
 
@@ -192,7 +198,7 @@ fn batch(
         base: seed_of_commit.unwrap_or(arguments.base),
         seeds: arguments.seeds,
         shard: arguments.shard,
-        overrides: overrides(arguments),
+        overrides: arguments.overrides(),
         jobs: program.jobs(arguments.jobs),
         time_limit: arguments.time_limit.map(Duration::from_nanos),
         budget: program.budget(),
@@ -234,8 +240,12 @@ pub(super) struct Finished {
 /// Prints the results. Failures come last, because that is where readers of a log start. Pages take long, so they follow all else.
 pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> Result<Finished> {
     let failures = summary.failures.iter().enumerate();
-    let failures =
-        failures.map(|(index, one)| failure(program, one, how.started, index < PAGES_MOST)).collect();
+    let mut failures =
+        Vec::from_iter(failures.map(|(index, one)| failure(program, one, how.started, index < PAGES_MOST)));
+    // The sources are at hand only where the batch has run.
+    if how.name.is_some() && !summary.interrupted {
+        crate::compose::add_lines_of_flows(program, &summary.failures, &mut failures);
+    }
     let mut report = batch::Batch::new(summary, failures, how.junit, how.started, program.call());
     let mut added = Ok(());
     let mut add = |run: &Run, result: &RunResult, is_missed: bool| {
@@ -333,6 +343,7 @@ fn finished(
         "violated": summary.violated, "expected": summary.expected, "cut-off": summary.cut_off, "errors": summary.errors,
         "bugs": summary.bugs, "not-deterministic": summary.not_deterministic, "distinct": distinct,
         "failures": failures, "unreadable": how.started.unreadable, "missing": summary.missing, "marks": summary.marks,
+        "assertions": summary.assertions,
         "never-reached": never_reached(program, summary), "faults": exercised::hits(summary),
         "never-tried": crate::batch::untried::json(&crate::batch::untried::tables(program.stack.as_ref(), summary)),
         "never-fired": exercised::never_fired(program, summary), "never-happened": results.idle,
@@ -454,14 +465,21 @@ fn show_expected(program: &Program, summary: &Summary, started: &Started) {
 
 /// The service's marks that no run reached, in the service's order.
 fn never_reached(program: &Program, summary: &Summary) -> Vec<&'static str> {
-    let marks = program.stack.marks().iter().copied();
+    // A batch of programs has assertions in their place.
+    let marks = program
+        .stack
+        .marks()
+        .iter()
+        .copied()
+        .filter(|_| summary.assertions.is_empty() || !summary.marks.is_empty());
     marks.filter(|mark| !summary.marks.contains_key(*mark)).collect()
 }
 
 fn show_marks(program: &Program, summary: &Summary, required: bool) {
+    crate::batch::assertions::show(&summary.assertions, required || program.common.verbose > 0);
     let listed = program.stack.marks().len();
     // Unedited programs have none.
-    if summary.marks.is_empty() && (listed == 0 || !required) {
+    if summary.marks.is_empty() && (listed == 0 || !required || !summary.assertions.is_empty()) {
         return;
     }
     let never = never_reached(program, summary);
@@ -480,7 +498,9 @@ fn show_marks(program: &Program, summary: &Summary, required: bool) {
 
 /// The exit code. With `all_marks`, an unreached mark counts like a violation.
 pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finished: &Finished) -> Exit {
-    let blind = how.all_marks && !never_reached(program, summary).is_empty();
+    let unreached = never_reached(program, summary).len()
+        + crate::batch::assertions::never_reached(&summary.assertions).len();
+    let blind = how.all_marks && unreached > 0;
     let unreadable = !how.started.unreadable.is_empty();
     let is_doubted = summary.undecided > 0 && summary.marks.contains_key(scenarios::statics::MARK);
     let capped: u64 = how.sweeps.iter().map(Swept::capped).sum();

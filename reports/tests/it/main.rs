@@ -22,6 +22,8 @@ mod description;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod doctor;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod driven;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod dumps;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod effects;
@@ -94,6 +96,8 @@ mod review_runs;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod review_software;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod rollouts;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod search;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod secrets;
@@ -104,6 +108,8 @@ mod shipped;
 mod skip;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod stalls;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod suites;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod survive;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

@@ -16,8 +16,8 @@ const FILLED: [&str; 4] = ["run", "entrypoint", "setup", "texts"];
 /// Keys for what the objects of a cluster say themselves.
 const OF_DOCKER: [&str; 4] = ["container", "restart", "ready", "aliases"];
 /// Keys with names and paths, which are needed before secrets are filled in.
-const NAMES: &str = "cluster hostname image digest product volumes files folder folders aliases after networks tmpfs shared restart filesystem memory domains \
-    read-only writable stop-signal stand-in answers client target replicas absent caches description rules";
+const NAMES: &str = "address cluster hostname image digest product volumes files folder folders aliases after networks tmpfs shared restart filesystem memory domains \
+    read-only writable stop-signal stand-in answers client adapter exempt target replicas absent caches description rules";
 
 /// The scenario file for a place in `folder`.
 pub(super) fn scenario(project: &Project, folder: &Path) -> String {
@@ -28,7 +28,9 @@ pub(super) fn scenario(project: &Project, folder: &Path) -> String {
         &format!("Made by `hogwash import {file}`. This file is yours: change it as you like."),
     );
     let _ = writeln!(text, "name = {}", quoted(&project.title));
+    let own_timing = project.driven.as_ref().and_then(crate::driven::Driven::timing);
     text.push_str(&match &project.pipeline {
+        _ if own_timing.is_some() => own_timing.unwrap_or_default(),
         Some((_, start)) => crate::pipeline::Pipeline::timing(*start),
         None => project.tested.as_ref().map_or("duration = \"30s\"\n".to_owned(), clusters::Tested::timing),
     });
@@ -185,6 +187,7 @@ fn rules(service: &Service, around: &Around<'_>) -> Vec<(&'static str, String)> 
         ("stop-grace", rules.stop_grace.map(duration)),
         ("init", rules.has_init.then(|| "true".to_owned())),
         ("networks", list(&rules.networks).filter(|_| rules.networks != ["default"])),
+        (sim::stack::ADDRESS, list(&rules.addresses)),
         ("tmpfs", list(&rules.tmpfs)),
         ("shared", list(&shared)),
         ("read-only", paths(service.read_only())),

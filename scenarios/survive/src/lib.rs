@@ -48,6 +48,7 @@ mod safeguards;
 pub mod start;
 
 // A whole change.
+pub mod members;
 pub mod reach;
 pub mod rollout;
 pub mod worse;
@@ -59,6 +60,8 @@ pub mod check;
 pub mod released;
 pub mod shards;
 pub mod trial;
+
+pub use lines::{FlowLine, flow_lines};
 
 const SECOND_NS: u64 = 1_000_000_000;
 

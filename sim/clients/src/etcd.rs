@@ -1,6 +1,8 @@
 //! etcd's JSON gateway: <https://etcd.io/docs/latest/dev-guide/api_grpc_gateway/>. What it promises:
 //! <https://etcd.io/docs/latest/learning/api_guarantees/>.
 
+mod health;
+mod login;
 mod maintenance;
 mod operations;
 mod watch;
@@ -29,6 +31,7 @@ pub(super) const ABOUT: About = About {
     choices: |_| super::mix::of_values(),
     read_replicas: Some(|settings| Box::pin(read_replicas(settings))),
     leader: Some(Leader::asked_anywhere::<Connection>()),
+    health: Some(|settings, member| Box::pin(health::check(settings, member))),
     ..About::plain("etcd", 2379)
 };
 pub(super) const REPERTOIRE: Repertoire =
@@ -73,7 +76,8 @@ pub(super) struct Connection {
 
 impl Speak for Connection {
     async fn open(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
-        let http = http::Connection::open(settings, endpoint).await?;
+        let mut http = http::Connection::open(settings, endpoint).await?;
+        login::log_in(&mut http).await?;
         Ok(Self { http, endpoint: endpoint.clone(), settings: Arc::new(settings.clone()) })
     }
 

@@ -1,6 +1,7 @@
 //! Kafka: producers, and a reader that lags, on one topic. What it promises:
 //! <https://kafka.apache.org/documentation/#semantics> and <https://kafka.apache.org/documentation/#replication>.
 
+mod health;
 mod operations;
 mod records;
 mod requests;
@@ -24,10 +25,12 @@ use std::collections::{BTreeMap, VecDeque};
 
 pub(super) const ABOUT: About = About {
     needs_preparation: true,
+    settings: &[super::settings::COPIES, super::settings::IN_SYNC, super::access::SASL],
     repertoire: &REPERTOIRE,
     choices: super::mix::of_messages,
     read_replicas: Some(|settings| Box::pin(read_replicas(settings))),
     leader: Some(Leader::asked_at_targets::<Connection>()),
+    health: Some(|settings, member| Box::pin(health::check(settings, member))),
     ..About::plain("kafka", 9092)
 };
 pub(super) const REPERTOIRE: Repertoire = Repertoire {
@@ -184,7 +187,7 @@ impl Connection {
                 Err(Trouble::refused(
                     401,
                     format!(
-                        "this listener needs a login by SASL, which the built-in client lacks ({})",
+                        "this listener needs a login by SASL: set `workload.sasl`, `user` and `password` ({})",
                         why.1.split(';').next().unwrap_or_default()
                     ),
                 ))

@@ -3,7 +3,9 @@
 use super::pool::Pool;
 use super::restraint::{Restraint, SHED};
 use super::settings::{self, Endpoint, Settings};
-use super::{Trouble, Why, generations, messages, mix, revisions, staying, transactions, value, watched};
+use super::{
+    Protocol, Trouble, Why, adapter, generations, messages, mix, revisions, staying, transactions, value, watched,
+};
 use sim::history::{Digest, Fact, Id, Then};
 use sim::node::record;
 use sim::rng::Stream;
@@ -57,6 +59,14 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
             return;
         }
         let settings = all.swap_remove(client.index as usize % all.len());
+        if settings.is_trial {
+            if client.index == 0 {
+                adapter::run_trial(&settings).await;
+                #[cfg(not(live))]
+                sim::control::end_load();
+            }
+            return;
+        }
         let _poisoning = poison.filter(|_| client.index == 0).map(sim::task::spawn);
         let mut operations = client.operations;
         let last_ns = operations.last().map_or(0, |last| last.at_ns);
@@ -77,13 +87,21 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
         let caller = Arc::new(Caller::new(settings, client.index));
         let mut under_way = Vec::new();
         for operation in operations {
+            if adapter::is_broken() {
+                return;
+            }
             sleep_until(Instant::from_nanos(operation.at_ns)).await;
+            if super::rollouts::has_load_ended() {
+                break;
+            }
             let caller = caller.clone();
             under_way.push(sim::task::spawn(async move { caller.make(operation).await }));
             under_way.retain(|task| !task.is_finished());
         }
         // It waits as for a further request, so that the run until then is the same with and without one.
-        sleep_until(end).await;
+        if !super::rollouts::has_load_ended() {
+            sleep_until(end).await;
+        }
         for task in under_way {
             let _ = task.await;
         }
@@ -99,6 +117,7 @@ pub(super) enum Ask {
     Write { key: String, value: String },
     Publish,
     Transact(transactions::Script),
+    Step(adapter::Step),
 }
 
 impl Ask {
@@ -108,6 +127,7 @@ impl Ask {
             Self::Write { key, .. } => format!("write {key}"),
             Self::Publish => "publish".to_owned(),
             Self::Transact(_) => "transaction".to_owned(),
+            Self::Step(step) => if step.is_read() { "read" } else { "change" }.to_owned(),
         }
     }
 }
@@ -163,6 +183,9 @@ impl Caller {
     fn without_key(&self, rng: &mut Stream) -> Option<Ask> {
         if self.settings.protocol.is_broker() {
             return Some(Ask::Publish);
+        }
+        if self.settings.protocol == Protocol::Adapter {
+            return adapter::draw(&self.settings, rng);
         }
         self.settings.levels.as_ref().map(|_| Ask::Transact(transactions::Script::draw(&self.settings, rng)))
     }
@@ -300,6 +323,9 @@ impl Caller {
         let answer = if is_recording { revisions::noting(id, answer) } else { answer };
         match (&answer, ask) {
             (Ok(_), Ask::Write { key, .. }) => staying::confirm(settings, &settings.targets[index].node, key),
+            (Ok(_), Ask::Step(step)) if !adapter::has_keys(settings) && !step.is_read() => {
+                staying::confirm(settings, &settings.targets[index].node, "");
+            }
             (Err(Trouble::Refused { .. }), _) if !staying::serves_only_leader(settings) => {}
             (Err(_), _) if !anywhere => self.pool.avoid(index, count),
             _ => {}
@@ -331,6 +357,10 @@ impl Caller {
             Ask::Transact(script) => {
                 timeout(left(), script.run(&mut connection, settings, id)).await.map_err(unanswered)??
             }
+            Ask::Step(step) => {
+                timeout(left(), connection.step(step, mix::next_id)).await.map_err(unanswered)??;
+                id.digest()
+            }
             Ask::Write { key, .. } | Ask::Read { key } if !connection.keeps_data() => {
                 timeout(left(), connection.get(key, false)).await.map_err(unanswered)??;
                 Digest::of(b"")
@@ -351,12 +381,8 @@ impl Caller {
             Ask::Write { key, value } => {
                 let output = value::digest(value, settings.value_bytes);
                 if !std::mem::replace(is_recorded, true) {
-                    record(Fact::Write {
-                        id,
-                        key: settings.name(key),
-                        value: output,
-                        over: vec![Digest::ANY],
-                    });
+                    let (key, over) = (settings.name(key), vec![Digest::ANY]);
+                    record(Fact::Write { id, key, value: output, over });
                 }
                 watched::send(&settings.store, key, id, Some(output));
                 timeout(left(), connection.set(key, value)).await.map_err(unanswered)??;
@@ -368,7 +394,7 @@ impl Caller {
             Ask::Read { key } => {
                 // Several HTTP servers may be separate stores.
                 let is_one = settings.targets.len() == 1 || settings.protocol.about().is_one_store;
-                let session = !settings.read_anywhere && is_one;
+                let session = !settings.read_anywhere && is_one && connection.is_in_session();
                 record(Fact::Read { id, key: settings.name(key), session });
                 let expected = watched::expected(&settings.store, key);
                 let found = timeout(left(), connection.get(key, settings.read_anywhere)).await;

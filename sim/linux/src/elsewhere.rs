@@ -80,6 +80,37 @@ pub fn check_start(program: &Program) -> Result<(), Refusal> {
     check(&program.command)
 }
 
+/// No program runs here, so none has tests.
+#[cfg(not(live))]
+pub(crate) mod suites {
+    use crate::suites::Waiter;
+    use sim::fault::stalls::Frame;
+
+    /// Does nothing.
+    pub fn begin_test(_: &str) {}
+
+    /// Does nothing.
+    pub fn hold_printer(_: std::time::Duration) {}
+
+    /// Does nothing.
+    pub fn signal_handlers(_: i32) {}
+
+    /// None.
+    pub fn printer() -> Vec<Frame> {
+        Vec::new()
+    }
+
+    /// None.
+    pub fn goroutines() -> Vec<u64> {
+        Vec::new()
+    }
+
+    /// None.
+    pub fn waiters() -> Vec<Waiter> {
+        Vec::new()
+    }
+}
+
 /// No program runs here, so nothing is inside one.
 #[cfg(not(live))]
 pub mod inside {
@@ -92,6 +123,18 @@ pub mod inside {
     }
 
     pub use execute as execute_aloud;
+
+    /// Refuses, as programs can't run here.
+    pub fn converse(
+        command: Vec<String>,
+        _: impl FnMut(&mut std::task::Context<'_>) -> std::task::Poll<Option<String>> + 'static,
+        _: impl Fn(crate::Line<'_>) + 'static,
+    ) -> impl Future<Output = Result<End, Refusal>> + Send + 'static {
+        execute(command)
+    }
+
+    /// Does nothing.
+    pub fn reseed(_: u64) {}
 
     /// Does nothing.
     pub fn replace_texts(_: &BTreeMap<String, String>) {}

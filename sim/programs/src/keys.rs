@@ -3,6 +3,7 @@
 use sim::description::{DUTY, Duty, FAILOVER, Failover, GIVES_UP_AFTER, KIND, Kind, MAY_FAIL, ONCE, PRODUCT};
 use sim::fs::FileSystem;
 use sim::stack::{ALLOW_PANICS, CLUSTER, FILE_SYSTEM, FILES, IMAGE, RESTART, RUN, Setting, SettingKind};
+use sim::suite;
 
 /// The key with the top of a program's project.
 pub(crate) const CHECKOUT: &str = "checkout";
@@ -81,6 +82,10 @@ pub(crate) const PROGRAM: &[Setting] = &[
         KIND,
         "what it is there for: faults hit a `server`, and spare a `client`. A `job` prepares something and ends; a `test` has passed if it ends well. `auto` goes by `once` and `after`",
         &Kind::WORDS,
+    ),
+    text(
+        crate::harness::EXEMPT,
+        "the faults that don't happen if they aim at it, separated by spaces: `network`, `kill`, `pause` or `stop`",
     ),
     Setting::choice(
         RESTART,
@@ -178,6 +183,10 @@ pub(crate) const PROGRAM: &[Setting] = &[
         default: "3",
         kind: SettingKind::Number { least: 1, most: 1_000 },
     },
+    text(
+        sim::stack::ADDRESS,
+        "the fixed IPv4 address of its only node; it sends from the first, and further ones, separated by spaces, reach it too",
+    ),
     Setting {
         name: "new-address",
         why: "whether it comes back with another address after each restart; the old one gets no answer",
@@ -269,6 +278,24 @@ pub(crate) const PROGRAM: &[Setting] = &[
         "`on`: its threads stall for the whole run. `ready`, which a fault `stall` sets: Python and the JVM load their probes, and a node with one core gets four. `off`, if it is written, prevents both",
         &sim::fault::stalls::MODES,
     ),
+    Setting::choice(
+        suite::RUNNER,
+        "how its program reports each of its tests; with `exit-code`, the program is one test. Unless `stalls` is set, each seed then is plain, or has pauses or stalls",
+        &suite::Runner::WORDS,
+    ),
+    text(suite::TESTS, "with `runner`: the only tests to run, one on each line"),
+    text(suite::SKIP_TESTS, "with `runner`: the tests to leave out, one on each line"),
+    Setting {
+        name: suite::LEAKS,
+        why: "with the runner `go`: whether a test fails if it leaves a goroutine that waits for a channel or a lock",
+        default: "false",
+        kind: SettingKind::Flag,
+    },
+    duration(
+        suite::LONGEST_PAUSE,
+        suite::PAUSE_DEFAULT,
+        "with `runner`: the longest time for which seeds pause all its threads, as a slow machine does; 0s: never",
+    ),
     text("texts", "small files on its disk, such as secrets: a table of their content by path"),
     text(
         "aliases",
@@ -289,6 +316,12 @@ pub(crate) const PROGRAM: &[Setting] = &[
         "a line for a shell that lets it read its files again, after `survive --from` has pushed new ones",
     ),
     text("changes", "the names of its faults with `inject.change`, as plans have them"),
+    Setting {
+        name: crate::changes::WHOLE,
+        why: "set by hogwash for a change whose `env` and `texts` replace the old ones",
+        default: "false",
+        kind: SettingKind::Flag,
+    },
     text("next", "the command of its next version, which `survive` upgrades to and rolls back"),
     text("next-during", "when a process that starts runs `next`, such as `20s..50s`"),
     text("bad-env", "a bad configuration: variables that replace those of `env`"),

@@ -4,6 +4,10 @@
 #![cfg_attr(all(hogwash_lean, not(live)), expect(dead_code, reason = "only the judge rehearses changes"))]
 
 #[cfg(not(live))]
+mod access;
+#[cfg(not(live))]
+mod adapter;
+#[cfg(not(live))]
 mod changes;
 #[cfg(not(live))]
 mod command;
@@ -18,6 +22,8 @@ mod facts;
 mod fleet;
 #[cfg(not(live))]
 mod formation;
+#[cfg(not(live))]
+mod harness;
 #[cfg(not(live))]
 mod health;
 #[cfg(not(live))]
@@ -61,6 +67,10 @@ mod skip;
 mod stack;
 #[cfg(not(live))]
 mod starts;
+#[cfg(not(live))]
+mod suites;
+#[cfg(not(live))]
+mod turns;
 
 pub use clients;
 pub use cluster;
@@ -70,8 +80,11 @@ pub use linux::{End, Line, Program, Refusal, check, run, signal_number, supporte
 #[cfg(not(live))]
 pub use linux::{FileSystem, inspect, stacks};
 #[cfg(not(live))]
+#[doc(hidden)]
+pub use outside::certificates;
+#[cfg(not(live))]
 pub use probe::LIVENESS;
 #[cfg(not(live))]
-pub use stack::{Alone, Hosting, Software, software};
+pub use stack::{Alone, Hosting, OtherRelease, Software, other_release, software};
 #[cfg(not(live))]
 pub use starts::StartCache;

@@ -6,14 +6,17 @@ mod host;
 mod life;
 mod member;
 mod program;
+mod release;
 mod software;
 mod stand_in;
 
+pub use release::{OtherRelease, other_release};
 pub use software::{Software, software};
 
 use crate::command::Target;
 use crate::effects;
 use crate::facts;
+use crate::harness;
 use crate::keys::PROGRAM;
 use crate::starts::{Extent, Preparation, StartCache, Starts};
 use crate::{changes, judging, kube, lessons, rehearsal};
@@ -73,6 +76,7 @@ impl<S: Stack> Hosting<S> {
             .chain(clients::SETTINGS)
             .chain(effects::SETTINGS)
             .chain(crate::costs::SETTINGS)
+            .chain(harness::SETTINGS)
             .chain(host::SETTINGS)
             .chain(boot::SETTINGS)
             .copied()
@@ -142,6 +146,7 @@ impl<S: Stack> Stack for Hosting<S> {
 
     fn check_settings(&self, changed: &BTreeMap<String, String>) -> Result<(), String> {
         host::check(changed)?;
+        harness::check_settings(changed)?;
         sim::description::check_keys(changed)?;
         self.own.check_settings(changed).and_then(|()| clients::check_settings(changed))
     }
@@ -150,6 +155,8 @@ impl<S: Stack> Stack for Hosting<S> {
         self.own.check(deployment)?;
         kube::setup(deployment)?;
         judging::check(&self.own, deployment)?;
+        crate::access::check(deployment)?;
+        crate::poison::check(&self.own, deployment)?;
         for node in &deployment.nodes {
             self.keys(deployment, node).check(self.sources.as_deref())?;
             let mut servers =
@@ -165,7 +172,8 @@ impl<S: Stack> Stack for Hosting<S> {
                 self.keys(&changed, node).check(self.sources.as_deref())?;
             }
         }
-        Ok(())
+        crate::adapter::check(deployment)?;
+        harness::check(deployment, |node| self.keys(deployment, node).program(Extent::Whole)?.ok())
     }
 
     fn prepare(
@@ -253,12 +261,20 @@ impl<S: Stack> Stack for Hosting<S> {
                 let _ = poisoning.await;
             });
         }
+        if harness::is_used(&client.deployment) {
+            let program = |node: &NodePlan| self.keys(&client.deployment, node).program(Extent::Whole)?.ok();
+            let commands = (client.index == 0).then(|| harness::commands(&client.deployment, program).ok());
+            return Box::pin(harness::client(client, commands.flatten().unwrap_or_default()));
+        }
         if let Some(rehearsing) = crate::fleet::rehearsal(self, &client.deployment) {
             return rehearsing;
         }
         if client.deployment.workload().work == sim::description::Work::Flows {
             let deployment = client.deployment.clone();
-            return judging::follow(client, Box::pin(async move { life::all_ready(&deployment).await }));
+            return Box::pin(async move {
+                crate::turns::attend(&client, judging::has_flows);
+                judging::follow(client, Box::pin(async move { life::all_ready(&deployment).await })).await;
+            });
         }
         if lessons::has_users(&client.deployment) {
             let deployment = client.deployment.clone();
@@ -267,6 +283,7 @@ impl<S: Stack> Stack for Hosting<S> {
             let ready: Task = Box::pin(async move { life::all_ready(&deployment).await });
             return judging::client(client, lesson, ready, shell);
         }
+        crate::access::install(&client.deployment);
         if client.index == 0 {
             let nodes =
                 client.deployment.nodes.iter().filter(|node| self.keys(&client.deployment, node).syncs());
@@ -275,6 +292,7 @@ impl<S: Stack> Stack for Hosting<S> {
         Box::pin(async move {
             crate::formation::await_clusters(&client.deployment, client.index == 0).await;
             life::all_ready(&client.deployment).await;
+            crate::turns::attend(&client, || true);
             let deployment = client.deployment.clone();
             let prepared = deployment.prepared::<Preparation>().filter(|_| client.index == 0);
             let poison = poison.or_else(|| judging::poison(deployment.clone()));
@@ -287,7 +305,9 @@ impl<S: Stack> Stack for Hosting<S> {
     }
 
     fn drained(&self, deployment: Arc<Deployment>) -> Task<bool> {
-        let own = if brings_clients(&deployment) {
+        let own = if harness::is_used(&deployment) {
+            Box::pin(harness::drained(deployment))
+        } else if brings_clients(&deployment) {
             clients::drained(deployment)
         } else {
             self.own.drained(deployment)

@@ -1,6 +1,8 @@
 //! The requests of Kafka's protocol, each in one version that brokers have from 2.4 on: <https://kafka.apache.org/protocol>.
 //! All are about one partition of the clients' topic.
 
+mod sasl;
+
 use super::records;
 use crate::binary::{Reader, Writer};
 use crate::settings::Endpoint;
@@ -53,6 +55,7 @@ pub(super) struct Metadata {
 pub(super) struct Partition {
     pub(super) leader: i32,
     pub(super) replicas: Vec<i32>,
+    pub(super) in_sync: Vec<i32>,
 }
 
 /// The answer to a fetch.
@@ -136,6 +139,7 @@ impl Link {
             reader.list(|reader| Ok((reader.i16()?, (reader.i16()?, reader.i16()?))))
         });
         link.versions = versions.await?.into_iter().collect();
+        link.log_in().await?;
         Ok(link)
     }
 
@@ -181,8 +185,8 @@ impl Link {
             let _topic = (reader.count()?, reader.i16()?, reader.short_text()?, reader.take(1)?);
             let partitions = reader.list(|reader| {
                 let (_error, number, leader) = (reader.i16()?, reader.i32()?, reader.i32()?);
-                let (replicas, _in_sync) = (reader.list(Reader::i32)?, reader.list(Reader::i32)?);
-                Ok((number, Partition { leader, replicas }))
+                let (replicas, in_sync) = (reader.list(Reader::i32)?, reader.list(Reader::i32)?);
+                Ok((number, Partition { leader, replicas, in_sync }))
             })?;
             Ok(Metadata {
                 brokers: brokers.into_iter().collect(),

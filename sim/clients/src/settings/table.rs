@@ -13,9 +13,20 @@ use sim::stack::{Setting, SettingKind};
 pub const SETTINGS: &[Setting] = &[
     Setting::choice(
         Workload::KEY,
-        "the protocol in which clients read and write keys, or send messages to a broker; `web` writes as `http-create` or the service's OpenAPI description says, and otherwise visits pages; `app` uses all its operations, and judges their effects",
+        "the protocol in which clients read and write keys, or send messages to a broker; `web` writes as `http-create` or the service's OpenAPI description says, and otherwise visits pages; `app` uses all its operations, and judges their effects; `adapter` asks your own program; `harness` runs an Antithesis harness",
         Protocol::WORDS,
     ),
+    text(
+        Workload::ADAPTER_KEY,
+        "",
+        "with `adapter`: the role whose command is the adapter; empty: `adapter`",
+    ),
+    Setting {
+        name: crate::adapter::TRIAL,
+        why: "set by `hogwash check --adapter`: the adapter gets requests whose answers are known, in place of the workload",
+        default: "false",
+        kind: SettingKind::Flag,
+    },
     text(
         "workload.beside",
         "",
@@ -196,6 +207,35 @@ pub const SETTINGS: &[Setting] = &[
     ),
     text("workload.user", "postgres", "the user of a database or broker, or the access key of S3"),
     text("workload.password", "", "the user's password"),
+    Setting::choice(
+        crate::access::TLS,
+        "whether clients use TLS; `auto`: if the configuration of a known product asks for it. They trust any server",
+        &["auto", "true", "false"],
+    ),
+    text(
+        crate::access::CERTIFICATE,
+        "",
+        "the PEM files with the clients' certificate and key, as the first target sees them; empty: the server's own, or one beside that",
+    ),
+    Setting::choice(
+        crate::access::SASL,
+        "with `kafka`: the mechanism with which `user` logs in; `auto`: as the listener's configuration says",
+        &["auto", "plain", "scram-sha-256", "scram-sha-512"],
+    ),
+    number(
+        super::COPIES,
+        "0",
+        0,
+        100,
+        "with `kafka` or `nats`: the replicas of the topic or stream; 0: as the brokers or `storage` say",
+    ),
+    number(
+        super::IN_SYNC,
+        "0",
+        0,
+        100,
+        "with `kafka`: the topic's `min.insync.replicas`; 0: as the brokers say",
+    ),
     text("workload.database", "postgres", "the database's name"),
     text(BUCKET, "hogwash", "with `s3`: the bucket, which is made if it is missing"),
     Setting::choice(
@@ -225,7 +265,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting::choice(
         MUST_KEEP,
-        "with `isolation`: the level that the history must keep, if not the `promised` one",
+        "with `isolation` or an adapter: the level that the history must keep, if not the `promised` one, which for an adapter is `serializable`",
         &[
             "promised",
             "read-uncommitted",

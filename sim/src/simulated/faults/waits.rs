@@ -22,6 +22,7 @@ pub(crate) struct Waits {
     silent: BTreeMap<NodeIndex, u32>,
     /// By active fault, the nodes that it aims at.
     pub(super) aims: BTreeMap<u32, Vec<NodeIndex>>,
+    pub(super) pause: super::pause::Pause,
     /// The index and the times of each fault that has begun, and the tasks that wait for the next.
     begun: Vec<(u32, Range<u64>)>,
     wakers: Vec<Waker>,
