@@ -208,10 +208,13 @@ impl Thread {
         state.modules.update(&self.process);
         note(|trace| trace.gaps.extend(state.modules.all.iter().filter_map(|module| module.gap())));
         if !state.is_traced {
-            let mut traced = state.modules.all.iter().filter(|module| module.is_executable() && module.gap().is_none());
+            let mut traced =
+                state.modules.all.iter().filter(|module| module.is_executable() && module.gap().is_none());
             self.process.patch_unseen(|| {
                 if traced.any(|module| self.trace_module(module).is_err()) {
-                    note(|trace| _ = trace.gaps.insert("this host lets nobody change a program's code".to_owned()));
+                    note(|trace| {
+                        _ = trace.gaps.insert("this host lets nobody change a program's code".to_owned())
+                    });
                 }
             });
         }
