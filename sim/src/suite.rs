@@ -143,9 +143,9 @@ pub enum SeedKind {
 impl SeedKind {
     /// That of `seed`.
     pub fn of(seed: u64) -> Self {
-        match seed % 6 {
+        match seed % 12 {
             0 => Self::Plain,
-            2 | 4 => Self::Pauses,
+            2 | 6 | 10 => Self::Pauses,
             _ => Self::Stalls,
         }
     }

@@ -242,8 +242,8 @@ fn a_failure_replays_in_another_checkout_as_another_user() {
     };
     let before = cases.map(|case| fuzz(&ci, case));
     let go = within(&ci, "go/pool");
-    go.expect("fuzz --seeds 1 -- ./pool.test", 4, &["ran no test (`--- SKIP: TestPool"]);
-    go.expect("fuzz --seeds 1 -- ./pool.test -test.run Misspelt", 4, &["no tests to run"]);
+    go.expect("fuzz --seeds 1 -- ./pool.test", 4, &["ran no test (`TestPool` is skipped"]);
+    go.expect("fuzz --seeds 1 -- ./pool.test -test.run Misspelt", 4, &["none matches its filter"]);
     fuzz(&ci, cases[1]);
     let laptop = ci.hand_over(place.path().join("home/ann/backend"));
     for (case, before) in cases.into_iter().zip(before) {

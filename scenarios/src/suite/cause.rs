@@ -102,6 +102,13 @@ impl Search<'_> {
         };
         let all = [since(span_ns.start), since(0)].into_iter().find(|picks| self.failing(picks).is_some())?;
         let mut picks = fewest_picks(self, all, are_pauses);
+        if are_pauses && picks.len() > 1 {
+            // One pause says more than several, even if it must be longer.
+            let length_ns = picks.iter().map(|pick| pick.length_ns).sum();
+            let mut singles =
+                picks.iter().rev().map(|pick| vec![Pick::new(&pick.node, pick.site, pick.visit, length_ns)]);
+            picks = singles.find(|single| self.failing(single).is_some()).unwrap_or_else(|| picks.clone());
+        }
         for index in (0..picks.len()).rev().take(if picks.len() <= FEW { FEW } else { 0 }) {
             self.shorten(&mut picks, index);
         }

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-/// After this many seeds, which have each kind, a broken test that ends its program is left out.
+/// After this many seeds, a broken test that ends its program is left out.
 const FIRST_SEEDS: u64 = 6;
 /// How often the program of one seed starts again, without the tests that have ended it.
 const RESTARTS_MAX: usize = 8;

@@ -224,7 +224,7 @@ impl Thread {
             matches!(number, call::mmap | call::munmap | call::mremap | call::mprotect | call::madvise);
         let class = if is_on_memory { Class::Memory } else { Class::Call };
         let standing = if is_site { chooser.standing(class, site) } else { Standing::Foreign };
-        let (visit, chosen) = self.visit(&chooser, site, standing, &callers);
+        let (visit, chosen) = self.visit(&chooser, site, standing, &callers, registers);
         let skips = chooser.skips(site, visit, standing).min(u16::MAX.into()) as u16;
         host.shared.with(|page| page.sites.skips.get_mut(counter as usize).map(|left| *left = skips));
         let side = if side == site::BEFORE_CALL { "before" } else { "after" };
@@ -239,11 +239,23 @@ impl Thread {
         site: u32,
         standing: Standing,
         callers: &[Caller],
+        registers: [u64; 3],
     ) -> (u32, Option<Chosen>) {
+        let is_wasted = standing != Standing::Foreign && self.is_in_runner(callers, registers);
+        let standing = if is_wasted { Standing::Foreign } else { standing };
         if let Some(caller) = callers.iter().find(|caller| caller.origin == Origin::Program) {
             self.note_place(|| caller.frames(self.process.pid.get()).pop());
         }
         self.choose(chooser, site, standing)
+    }
+
+    /// Whether it does the work of Go's test runner, which would get most stalls of a short test. `callers` are its first frames.
+    fn is_in_runner(&self, callers: &[Caller], registers: [u64; 3]) -> bool {
+        let tell =
+            |callers: &[Caller]| callers.iter().find_map(|one| one.is_of_runner(self.process.pid.get()));
+        self.process.host.stalls.reports_tests.get()
+            && callers.iter().any(Caller::is_in_go)
+            && tell(callers).or_else(|| tell(&self.callers(registers, RECORDED_OF_TEST))) == Some(true)
     }
 
     fn choose(&self, chooser: &Chooser, site: u32, standing: Standing) -> (u32, Option<Chosen>) {

@@ -102,12 +102,7 @@ impl Process {
         let pid = self.pid.get();
         let Some(tables) = Tables::cached(pid) else { return Vec::new() };
         let waiter = |number: u64, frames: Vec<Frame>| {
-            // Each goroutine begins in the runtime, whose file shows where Go's own library is.
-            let library = frames.last()?.file.strip_suffix("runtime/asm_amd64.s");
-            let is_own = |frame: &Frame| match library {
-                Some("") => frame.file.split('/').next().is_some_and(|first| first.contains('.')),
-                library => library.is_none_or(|library| !frame.file.starts_with(library)),
-            };
+            let is_own = |frame: &Frame| !tables.is_of_library(pid, &frame.file);
             let inner = frames.iter().take_while(|frame| !is_own(frame));
             let known = inner
                 .filter_map(|frame| WAITS.iter().find(|(words, ..)| frame.function.contains(words)))

@@ -154,7 +154,7 @@ impl Unit {
         // JSON's strings are TOML's.
         let mut lines = vec![
             "# Written by `hogwash fuzz -- COMMAND`. The program hangs if no test begins or ends for as long as `drain`.".to_owned(),
-            format!("name = \"test/{name}\"\nduration = \"24h\"\ndrain = \"10min\"\nworkload.portable = true"),
+            format!("name = \"test/{name}\"\nduration = \"24h\"\ndrain = \"10min\"\nworkload.clients = 0\nworkload.portable = true"),
         ];
         lines.extend(project::account().map(|line| format!("workload.host-user = {}", json!(line))));
         lines.extend(secrets.into_iter().map(|name| format!("secrets.{} = {{}}", json!(name))));
@@ -166,7 +166,7 @@ impl Unit {
             (start != "." || self.words[0] != project.inside(&self.words[0]))
                 .then(|| format!("folder = {}", json!(start))),
         );
-        lines.push("once = true\nrestart = \"never\"\ncores = 4".to_owned());
+        lines.push("kind = \"test\"\nonce = true\nrestart = \"never\"\ncores = 4".to_owned());
         lines.extend(variables.iter().map(|(name, value)| format!("env.{} = {}", json!(name), json!(value))));
         let path = folder.join(format!("{name}.toml"));
         std::fs::write(&path, lines.join("\n") + "\n")

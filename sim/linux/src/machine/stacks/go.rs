@@ -50,6 +50,8 @@ pub(in crate::machine) struct Tables {
     data: usize,
     /// Where the runtime lists its goroutines, once that is found.
     goroutines: std::sync::OnceLock<goroutines::List>,
+    /// The folder of Go's own library; empty if the build has trimmed its paths.
+    library: std::sync::OnceLock<String>,
 }
 
 /// The stack of a thread of `pid` that makes a system call at `code`, with the stack pointer `top`.
@@ -190,7 +192,7 @@ impl Tables {
             .find(|place| [0, 8].map(|field| word(&data, place + field, 8)) == start)?;
         let field = |index: usize| word(&data, module + 8 * index, 8);
         let (text, data) = (field(22), field(if is_new { 40 } else { 38 }));
-        Some(Self { is_new, text, data, bytes, goroutines: Default::default() })
+        Some(Self { is_new, text, data, bytes, goroutines: Default::default(), library: Default::default() })
     }
 
     /// The calls of a goroutine that is at `code` with the stack pointer `top`, and the memory of the frame of [`WRITER`].

@@ -59,7 +59,7 @@ pub(super) enum Class {
 pub(super) enum Standing {
     /// The code isn't the program's.
     Foreign,
-    /// Only the first stall of a run, so that few runs have none.
+    /// Only the first stall of a run or a test, so that few runs have none.
     Spare,
     Chosen,
 }
@@ -195,7 +195,11 @@ impl Chooser {
         self.turns.set(OF_SUITE.first_turns(&self.active));
         self.weights.take();
         self.streaks.take();
-        self.budget.borrow_mut().credit_ns = u64::MAX;
+        let (is_free, mut budget) = (self.held().is_none(), self.budget.borrow_mut());
+        (budget.credit_ns, budget.spared) = (u64::MAX, 0);
+        if is_free {
+            budget.held_until_ns = 0;
+        }
     }
 
     fn draw(&self, purpose: u64, site: u32, visit: u32) -> u64 {

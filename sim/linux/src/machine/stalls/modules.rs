@@ -36,6 +36,9 @@ const STATEMENTS: [&str; 8] = [
     "newproc",
 ];
 
+/// How the functions of Go's test runner begin, and those with which its runtime starts a thread.
+const RUNNER: [&str; 4] = ["testing.", "runtime.mstart", "runtime/cgo", "threadentry"];
+
 /// Whose code an instruction is.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Origin {
@@ -63,6 +66,7 @@ pub(super) struct Module {
     pub(super) go: Option<Arc<Tables>>,
     /// By address.
     known: RefCell<BTreeMap<u64, (Origin, Option<Rule>)>>,
+    of_runner: RefCell<BTreeMap<u64, Option<bool>>>,
 }
 
 #[derive(Clone, Default)]
@@ -92,6 +96,25 @@ impl Caller {
         self.module.go.is_none()
             && !self.module.path.contains("malloc")
             && (name.is_empty() || name.contains("pthread_") || name.contains("sem_"))
+    }
+
+    pub(super) fn is_in_go(&self) -> bool {
+        self.module.go.is_some()
+    }
+
+    /// Whether it is Go's test runner, or the code under test. `None` for the rest of Go's library, which works for both.
+    pub(super) fn is_of_runner(&self, pid: i32) -> Option<bool> {
+        let go = self.module.go.as_ref()?;
+        let tell = |frame: &Frame| {
+            let is_runner = RUNNER.iter().any(|start| frame.function.starts_with(start));
+            (is_runner || frame.line > 0 && !go.is_of_library(pid, &frame.file)).then_some(is_runner)
+        };
+        *self
+            .module
+            .of_runner
+            .borrow_mut()
+            .entry(self.address)
+            .or_insert_with(|| self.frames(pid).iter().find_map(tell))
     }
 
     /// Those that are inlined come first.

@@ -157,7 +157,7 @@ impl Thread {
             (true, false) if is_lock => chooser.standing(Class::Code, site),
             (true, false) => chooser.standing(Class::Runtime, site),
         };
-        let (visit, chosen) = self.visit(chooser, site, standing, &callers);
+        let (visit, chosen) = self.visit(chooser, site, standing, &callers, registers);
         if let Some(chosen) = chosen {
             let side = if trap.is_after { "after" } else { "before" };
             let what = if trap.is_call { "a channel operation or `go`" } else { "an atomic instruction" };
