@@ -183,6 +183,7 @@ impl Module {
             shift,
             go,
             known: RefCell::default(),
+            of_runner: RefCell::default(),
         }
     }
 
