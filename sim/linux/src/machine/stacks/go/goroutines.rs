@@ -39,15 +39,17 @@ fn records(pid: i32, slice: u64, most: usize) -> impl Iterator<Item = Vec<u8>> {
 }
 
 impl Tables {
-    /// Tries each address that [`ADDS`] may refer to. The first two goroutines have the numbers 1 and 2.
+    /// Tries each address that [`ADDS`] may refer to. The first goroutine has the number 1. Number 2 follows, with cgo after another.
     fn find_list(&self, pid: i32) -> Option<List> {
         let (code, _) = self.functions().find(|(_, name)| *name == ADDS)?;
         let bytes = bytes_at(pid, code.start as u64, code.len());
         bytes.windows(4).enumerate().find_map(|(at, distance)| {
             let slice =
                 ((code.start + at + 4) as u64).wrapping_add_signed((word(distance, 0, 4) as i32).into());
-            let [first, second]: [Vec<u8>; 2] = Vec::from_iter(records(pid, slice, 2)).try_into().ok()?;
-            let is_number = |at: &usize| word(&first, *at, 8) == 1 && word(&second, *at, 8) == 2;
+            let all = Vec::from_iter(records(pid, slice, 4));
+            let (first, others) = all.split_first()?;
+            let is_number =
+                |at: &usize| word(first, *at, 8) == 1 && others.iter().any(|other| word(other, *at, 8) == 2);
             Some(List { slice, number_at: (SAVED..RECORD_BYTES).step_by(8).find(is_number)? })
         })
     }
