@@ -73,6 +73,8 @@ pub struct Examined {
     pub seeds: u64,
     /// The number of seeds that were left out.
     pub left: u64,
+    /// The number of runs of all its tests, by the kind of their seeds.
+    runs: BTreeMap<SeedKind, u64>,
     /// By error of a run, the seeds that had it.
     pub errors: BTreeMap<String, BTreeSet<u64>>,
     /// The seeds whose run had another history when it was repeated.
@@ -115,21 +117,9 @@ impl Examined {
         }
         let Some(first) = trials.first() else { return };
         self.not_deterministic.extend((!is_repeatable).then_some(first.plan.seed));
-        // A program that fails outside its tests on one seed has passed on the others.
-        if let Some(own) =
-            self.tests.get_mut("").filter(|_| !counted.contains(&String::new()) && first.error.is_none())
-        {
-            own.add(
-                "",
-                &super::TestEnd {
-                    step: Step::Pass,
-                    detail: String::new(),
-                    waiters: Vec::new(),
-                    span_ns: 0..0,
-                    lines: 0..0,
-                },
-                first,
-            );
+        if first.error.is_none() && first.names(TESTS) == self.first.as_ref().unwrap_or(first).names(TESTS) {
+            *self.runs.entry(first.kind()).or_default() += 1;
+            self.tests.values_mut().for_each(|test| test.credit(&self.runs));
         }
     }
 }
@@ -245,8 +235,9 @@ impl Search<'_> {
     /// Runs all tests on each seed.
     fn run_all(&mut self) -> Result<(), ScenarioError> {
         let Options { seeds, jobs, fails_fast, .. } = *self.options;
-        let at_once =
-            (jobs * if fails_fast || jobs == 1 { 1 } else { 4 }).div_ceil(self.suites.len()).max(1) as u64;
+        let at_once = (jobs * if fails_fast || jobs == 1 { 1 } else { 4 })
+            .div_ceil(self.suites.len().max(1))
+            .max(1) as u64;
         let mut round = 0;
         while round < seeds {
             let has_failed = self.results.iter().any(Examined::has_failed);
@@ -304,7 +295,7 @@ impl Search<'_> {
     fn run_suspect(&mut self, suite: usize, name: &str) -> Result<(), ScenarioError> {
         let (examined, base) = (&self.results[suite], self.options.base);
         let (test, count) = (&examined.tests[name], self.options.seeds.min(FURTHER_MAX));
-        let is_alone = examined.tests.len() == 1 || name.is_empty();
+        let is_alone = examined.tests.len() == 1 || test.is_outside;
         let only = (!is_alone).then(|| vec![name.to_owned()]);
         let rounds = match test.status() {
             Status::Failed if is_alone => examined.seeds..FIRST_SEEDS,

@@ -49,6 +49,8 @@ pub struct TestEnd {
     pub detail: String,
     /// What waited at its hang, or was left by it.
     pub waiters: Vec<Waiter>,
+    /// Whether it is no test, but the program or a setup, which are only reported if they fail.
+    pub is_outside: bool,
     /// When it ran.
     pub span_ns: Range<u64>,
     /// The lines of [`Trial::output`] of that time.
@@ -99,6 +101,7 @@ impl Seen {
             }
             Fact::Test { name, step, detail } => {
                 let Some(step) = Step::named(step) else { return };
+                let is_outside = step.is_failure() && !self.begun.contains_key(name);
                 let (begun_ns, line) =
                     *self.begun.entry(name.clone()).or_insert((event.at_ns, self.output.len()));
                 // A test may run several times. Its first failure stands.
@@ -113,7 +116,7 @@ impl Seen {
                     let (span_ns, lines) = (begun_ns..event.at_ns, line..self.output.len());
                     self.tests.insert(
                         name.clone(),
-                        TestEnd { step, detail: detail.clone(), waiters, span_ns, lines },
+                        TestEnd { step, detail: detail.clone(), waiters, is_outside, span_ns, lines },
                     );
                 }
             }
@@ -241,7 +244,14 @@ impl Bench<'_> {
                 if (own.is_some() && !seen.tests.values().any(|end| end.step.is_failure())) || is_one_test {
                     let (detail, lines) =
                         (own.map(|broken| broken.message).unwrap_or_default(), 0..seen.output.len());
-                    let end = TestEnd { step, detail, waiters: Vec::new(), span_ns: 0..seen.ended_ns, lines };
+                    let end = TestEnd {
+                        step,
+                        detail,
+                        waiters: Vec::new(),
+                        is_outside: true,
+                        span_ns: 0..seen.ended_ns,
+                        lines,
+                    };
                     seen.tests.entry(String::new()).or_insert(end);
                 }
                 (report.digest, error, report.stored)

@@ -52,6 +52,8 @@ pub struct Test {
     pub seeds: BTreeSet<u64>,
     /// The first line of each distinct failure, by its [shape](TestEnd::shape).
     pub messages: BTreeMap<String, String>,
+    /// Whether it has failed [outside](TestEnd::is_outside) any test.
+    pub(super) is_outside: bool,
     /// Why it was skipped.
     pub skip: String,
     /// The simulated time of its first run.
@@ -77,10 +79,19 @@ impl Test {
         rate.runs += 1;
         if end.step.is_failure() {
             rate.failed += 1;
+            self.is_outside |= end.is_outside;
             self.seeds.insert(trial.plan.seed);
             self.failures.entry(key).or_insert_with(|| trial.clone());
             let line = || end.detail.lines().next().unwrap_or_default().to_owned();
             self.messages.entry(format!("{:?}", end.shape())).or_insert_with(line);
+        }
+    }
+
+    /// What fails outside any test has passed all other `runs` of its suite.
+    pub(super) fn credit(&mut self, runs: &BTreeMap<SeedKind, u64>) {
+        for (kind, count) in runs.iter().filter(|_| self.is_outside) {
+            let rate = self.rates.entry((false, *kind)).or_default();
+            rate.runs = rate.runs.max(*count);
         }
     }
 

@@ -90,7 +90,7 @@ pub(crate) mod suites {
     pub fn begin_test(_: &str) {}
 
     /// Does nothing.
-    pub fn hold_printer(_: std::time::Duration) {}
+    pub fn hold_printer(_: std::time::Duration, _: Box<dyn FnOnce()>) {}
 
     /// Does nothing.
     pub fn signal_handlers(_: i32) {}

@@ -7,7 +7,7 @@ mod progress;
 use crate::{End, Line, Program, Refusal};
 use progress::Progress;
 use sim::stack::{CannotRun, Deployment};
-use sim::suite::{LEAKS, RUNNER, Runner, SKIP_TESTS, TESTS};
+use sim::suite::{LEAKS, RUNNER, Runner, SKIP_TESTS, Step, TESTS};
 use sim::{control, time};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -17,6 +17,8 @@ const HOOKS: &str = "/.hogwash-tests";
 /// SIGPWR, at which a hook reports its threads, and the time that it has for that.
 const STACKS_SIGNAL: i32 = 30;
 const STACKS_TIME: Duration = Duration::from_secs(1);
+/// The time that goroutines have to end after the last test.
+const SETTLING: Duration = Duration::from_secs(60);
 
 /// What the keys of a role say about its tests.
 #[derive(Clone)]
@@ -84,11 +86,20 @@ impl Suite {
         })
     }
 
-    /// Whether the test `name` is to run, itself or for one of its subtests.
-    fn wants(&self, name: &str) -> bool {
-        let is_in = |test: &String| name == test || self.runner.is_below(name, test);
-        let is_wanted = |test: &String| is_in(test) || self.runner.is_below(test, name);
-        (self.only.is_empty() || self.only.iter().any(is_wanted)) && !self.skipped.iter().any(is_in)
+    /// Whether the test `name` is one of `tests`, or a subtest of one.
+    fn is_among(&self, name: &str, tests: &[String]) -> bool {
+        tests.iter().any(|test| name == test || self.runner.is_below(name, test))
+    }
+
+    /// Whether this `step` of the test `name` counts. Runners also report what is around the chosen tests, or can't leave it out.
+    fn counts(&self, name: &str, step: Step) -> bool {
+        let is_around = match self.runner.separator() {
+            Some(_) => self.only.iter().any(|test| self.runner.is_below(test, name)),
+            // The setup of a class or a module has a name of its own.
+            None => step.is_failure() && self.runner != Runner::Pytest,
+        };
+        let is_chosen = self.only.is_empty() || self.is_among(name, &self.only);
+        (is_chosen || is_around && step != Step::Pass) && !self.is_among(name, &self.skipped)
     }
 
     /// `words` with the flags for the runner's format for machines, and for the choice of tests.
@@ -170,7 +181,12 @@ pub(crate) fn run(
     let mut end = Box::pin(crate::run(program, names, me, move |line| {
         let (Line::Output(text) | Line::Error(text)) = line;
         match &hearing {
-            Some(progress) => lock(progress).hear(text, &say),
+            Some(progress) => {
+                if lock(progress).hear(text, &say) {
+                    let progress = progress.clone();
+                    linux::suites::hold_printer(SETTLING, Box::new(move || lock(&progress).look_for_leaks()));
+                }
+            }
             None => say(text),
         }
     }));
@@ -178,13 +194,12 @@ pub(crate) fn run(
         let Some(progress) = progress else { return end.await };
         let mut has_asked = false;
         loop {
-            let left = lock(&progress).next_look().saturating_sub(control::now());
+            let left = lock(&progress).deadline().saturating_sub(control::now());
             if let Ok(end) = time::timeout(if has_asked { STACKS_TIME } else { left }, &mut end).await {
                 return end.map(|end| lock(&progress).end(end));
             }
             let mut progress = lock(&progress);
-            progress.look_for_leaks();
-            if !progress.is_overdue() {
+            if control::now() < progress.deadline() {
                 has_asked = false;
             } else if progress.has_hook() && !std::mem::replace(&mut has_asked, true) {
                 linux::suites::signal_handlers(STACKS_SIGNAL);

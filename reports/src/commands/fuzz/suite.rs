@@ -16,7 +16,7 @@ use crate::cli::FuzzArgs;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::program::Program;
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use hosted::Host;
 use project::Project;
 use results::Results;
@@ -56,7 +56,7 @@ fn units(command: &[String], built: &Path, note: &dyn Fn(&str)) -> Result<Vec<Un
         |verb: usize| command[1..verb].iter().all(|word| word.starts_with(['+', '-'])) || command[1] == "-C";
     let mut units = match (name, verb) {
         ("go", Some(verb)) if is_first_verb(verb) => build::go(command, verb, built)?,
-        ("cargo", Some(verb)) if is_first_verb(verb) => build::cargo(command, verb, built, note)?,
+        ("cargo", Some(verb)) if is_first_verb(verb) => build::cargo(command, verb, note)?,
         ("mvn" | "mvnw", Some(_)) => maven::units(command, built)?,
         _ => {
             ensure!(
@@ -229,14 +229,6 @@ impl<'a> Suites<'a> {
         let all = Vec::from_iter(indexes.into_iter().zip(all?));
         for ((index, examined), suite) in all.iter().zip(&suites) {
             self.remember(*index, suite, examined);
-            if let Some(first) = examined.first.as_ref().filter(|_| examined.never_starts()) {
-                eprintln!("{}", harmless(&first.output.join("\n")));
-                bail!(
-                    "`{}` ends before its first test{}",
-                    self.units[*index].label,
-                    results::withheld(&self.project)
-                );
-            }
         }
         Results::new(self, &all).report()
     }

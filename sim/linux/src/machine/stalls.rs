@@ -55,8 +55,7 @@ pub(crate) struct OfHost {
     /// A hash of the name of the test that began last.
     test: Cell<Option<u32>>,
     pauses: RefCell<pauses::Pauses>,
-    /// The slot of a thread that is to wait before its next turn, and for how long.
-    pub(super) lingerer: Cell<Option<(usize, Duration)>>,
+    pub(super) lingerer: RefCell<Option<super::suites::Lingerer>>,
     /// That of the active fault.
     chooser: RefCell<Option<Rc<Chooser>>>,
     /// Set while a thread is held.

@@ -17,6 +17,9 @@ use std::time::Duration;
 /// a microsecond is never due at once, and Go sleeps a millisecond for it.
 pub(super) const CLOCK_READ_NS: u64 = 1000;
 
+/// The simulated CPU time after which a process counts as one that stays busy.
+const BUSY_NS: u64 = 30_000_000;
+
 /// What a goroutine does in a function whose name has these words, and whether only another goroutine can wake it.
 const WAITS: [(&str, &str, bool); 11] = [
     ("poll.runtime_", "waits for input or output", false),
@@ -37,10 +40,18 @@ pub fn begin_test(name: &str) {
     running_host().inspect(|host| host.begin_test(name));
 }
 
-/// Keeps the thread that has just printed a line from going on for `time`.
-pub fn hold_printer(time: Duration) {
+/// A thread that is to wait before its next turn.
+pub(super) struct Lingerer {
+    pub(super) slot: usize,
+    time: Duration,
+    then: Box<dyn FnOnce()>,
+}
+
+/// Keeps the thread that has just printed a line from going on for `time`, or for less if the others stay busy. Then calls `then`.
+pub fn hold_printer(time: Duration, then: Box<dyn FnOnce()>) {
     if let Some(host) = running_host() {
-        host.stalls.lingerer.set(Some((host.shared.with(|page| page.running as usize), time)));
+        let slot = host.shared.with(|page| page.running as usize);
+        host.stalls.lingerer.replace(Some(Lingerer { slot, time, then }));
     }
 }
 
@@ -120,6 +131,19 @@ impl Process {
 }
 
 impl Thread {
+    pub(super) async fn linger(&self, Lingerer { time, then, .. }: Lingerer) {
+        let used_ns = || self.process.host.used_cpu(self.process.number);
+        let (before_ns, mut waited) = (used_ns(), Duration::ZERO);
+        self.note_sleep(None);
+        while waited < time && used_ns() - before_ns < BUSY_NS && !self.is_over() {
+            let step = (waited / 2).max(Duration::from_millis(1)).min(time - waited);
+            sim::time::sleep(step).await;
+            waited += step;
+        }
+        self.note_waking();
+        then();
+    }
+
     fn as_waiter(&self) -> Waiter {
         let wait = match self.awaited().0 {
             Wait::Core => "computes".to_owned(),

@@ -20,13 +20,16 @@ pub(super) fn flags(suite: &Suite, words: &mut Vec<String>) -> Vec<String> {
     if !words.iter().any(|word| word.starts_with("-Z")) {
         flags.push("-Zunstable-options".to_owned());
     }
+    let is_filter =
+        |at: usize| at > 0 && !words[at].starts_with('-') && !WITH_VALUE.contains(&words[at - 1].as_str());
+    let has_filter =
+        (0..words.len()).any(|at| is_filter(at) || words[at].starts_with("--skip") || words[at] == "--exact");
     if !suite.only.is_empty() {
-        let is_filter = |at: usize| {
-            at > 0 && !words[at].starts_with('-') && !WITH_VALUE.contains(&words[at - 1].as_str())
-        };
         let kept = (0..words.len()).filter(|at| !is_filter(*at) && words[*at] != "--exact");
         *words = kept.map(|at| words[at].clone()).collect();
         flags.extend(suite.only.iter().cloned().chain(["--exact".to_owned()]));
+    } else if !suite.skipped.is_empty() && !has_filter {
+        flags.push("--exact".to_owned());
     }
     flags.extend(suite.skipped.iter().map(|name| format!("--skip={name}")));
     flags

@@ -11,9 +11,6 @@ use sim::{control, node};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// The time that goroutines have to end after the last test, and the interval of looks whether that has come.
-const SETTLING: Duration = Duration::from_secs(60);
-const LOOK: Duration = Duration::from_secs(30);
 /// The most threads that a failure records, the most lines of its detail, and the most characters of each.
 const WAITERS_MAX: usize = 200;
 pub(super) const LINES_MAX: usize = 40;
@@ -48,7 +45,6 @@ pub(super) struct Progress {
     last_lines: VecDeque<String>,
     /// By goroutine, the test that started it; `None` for those before the first test.
     owners: BTreeMap<u64, Option<String>>,
-    settled: Option<Duration>,
 }
 
 fn record_waiters(all: impl IntoIterator<Item = Waiter>) {
@@ -73,7 +69,6 @@ impl Progress {
             first_skip: None,
             last_lines: VecDeque::new(),
             owners: BTreeMap::new(),
-            settled: None,
         }
     }
 
@@ -82,31 +77,32 @@ impl Progress {
         matches!(self.suite.runner, Runner::Pytest | Runner::Unittest | Runner::Facts)
     }
 
-    pub(super) fn is_overdue(&self) -> bool {
-        self.moved + self.suite.limit <= control::now()
+    /// When it hangs, unless a test begins or ends before.
+    pub(super) fn deadline(&self) -> Duration {
+        self.moved + self.suite.limit
     }
 
-    pub(super) fn next_look(&self) -> Duration {
-        let for_leaks = self.suite.checks_leaks.then(|| self.settled.unwrap_or(control::now() + LOOK));
-        for_leaks.unwrap_or(Duration::MAX).min(self.moved + self.suite.limit)
-    }
-
-    /// Reads a line of the program, and gives `say` what it has for people.
-    pub(super) fn hear(&mut self, line: &str, say: &dyn Fn(&str)) {
+    /// Reads a line of the program, and gives `say` what it has for people. Returns whether it is time to look for leaks.
+    pub(super) fn hear(&mut self, line: &str, say: &dyn Fn(&str)) -> bool {
         let reports = match self.suite.runner {
             Runner::Go => {
                 say(&line.replace(go::MARKER, ""));
                 self.go.read(line, &|| go::is_assertion(&linux::suites::printer()))
             }
             Runner::Libtest => self.libtest.read(line, say),
-            Runner::ExitCode => return say(line),
+            Runner::ExitCode => {
+                say(line);
+                return false;
+            }
             _ => self.read_fact(line, say),
         };
         if reports.is_empty() && !line.contains(r#"{"fact""#) {
             self.last_lines.drain(..self.last_lines.len().saturating_sub(LINES_MAX / 2));
             self.last_lines.push_back(line.to_owned());
         }
+        let is_done = reports.contains(&Report::Done);
         reports.into_iter().for_each(|report| self.follow(report));
+        is_done && self.suite.checks_leaks
     }
 
     /// A hook's fact may follow what a test has printed without a line break.
@@ -132,14 +128,16 @@ impl Progress {
 
     fn follow(&mut self, report: Report) {
         match report {
-            Report::Test(name, step, detail) if self.suite.wants(&name) => self.record(name, step, &detail),
-            Report::Test(..) => self.moved = control::now(),
+            Report::Test(name, step, detail) if self.suite.counts(&name, step) => {
+                self.record(name, step, &detail)
+            }
+            Report::Test(name, step, _) => {
+                self.running.retain(|known| *known != name);
+                self.moved = control::now();
+                self.has_failed |= step.is_failure();
+            }
             Report::Rests(name) => self.running.retain(|known| *known != name),
             Report::Hang(why) => self.hang(Some(why)),
-            Report::Done if self.suite.checks_leaks => {
-                self.settled = Some(control::now() + SETTLING);
-                linux::suites::hold_printer(SETTLING + Duration::from_secs(1));
-            }
             Report::Done => {}
         }
     }
@@ -196,9 +194,6 @@ impl Progress {
 
     /// Records the goroutines that tests have left behind, once these have had their time.
     pub(super) fn look_for_leaks(&mut self) {
-        if self.settled.take_if(|settled| *settled <= control::now()).is_none() {
-            return;
-        }
         // A goroutine that has begun after the last test is the child of one that was left.
         let last = self.owners.values().rev().flatten().next().cloned().unwrap_or_default();
         let mut by_test = BTreeMap::<String, Vec<Waiter>>::new();
@@ -211,7 +206,7 @@ impl Progress {
         for (test, waiters) in by_test {
             let count = sim::text::counted(waiters.len(), "goroutine");
             record_waiters(waiters);
-            self.record(test, Step::Leak, &format!("{count} still blocked a minute after the last test"));
+            self.record(test, Step::Leak, &format!("{count} still blocked after the last test"));
         }
     }
 
@@ -225,16 +220,21 @@ impl Progress {
             End::Exited(code) => ProgramEnd::Exited(code),
             End::Signalled(signal) => ProgramEnd::Signalled(linux::signal_name(signal)),
         };
-        let detail = self
-            .go
-            .fatal()
-            .unwrap_or_else(|| format!("{how}\n{}", Vec::from(self.last_lines.clone()).join("\n")));
+        let last_words = || format!("{how}\n{}", Vec::from(self.last_lines.clone()).join("\n"));
+        let mut detail = self.go.fatal().unwrap_or_else(last_words);
         let mut names = self.innermost();
-        // Of tests that run side by side, Go's stack names the one that has crashed.
-        let is_named =
-            |name: &String| detail.contains(&format!(".{}", name.split('/').next().unwrap_or_default()));
-        if self.suite.runner == Runner::Go && names.iter().any(is_named) {
+        // Of tests that run side by side, Go's stack or Rust's thread names the one that has crashed.
+        let is_named = |name: &String| match self.suite.runner {
+            Runner::Go => ['(', '.']
+                .iter()
+                .any(|end| detail.contains(&format!(".{}{end}", name.split('/').next().unwrap_or_default()))),
+            _ => detail.contains(&format!("thread '{name}'")),
+        };
+        if names.iter().any(is_named) {
             names.retain(is_named);
+        } else if names.len() > 1 {
+            detail = format!("during one of {}: {detail}", names.join(", "));
+            names = vec![String::new()];
         }
         if !self.has_hung && !self.go.has_blamed() {
             names.into_iter().for_each(|name| self.record(name, Step::Crash, &detail));

@@ -76,17 +76,17 @@ pub(super) struct Capture {
 
 impl Capture {
     /// The script is called `bin/NAME`, and ends with the lines `more`.
-    pub(super) fn new(within: &Path, name: &str, more: &str) -> Result<Self> {
+    pub(super) fn new(name: &str, more: &str) -> Result<Self> {
         use std::os::unix::fs::PermissionsExt;
         let write = || -> std::io::Result<Self> {
-            let folder = tempfile::tempdir_in(within)?;
+            let folder = tempfile::tempdir()?;
             let script = folder.path().join("bin").join(name);
             std::fs::create_dir(folder.path().join("bin"))?;
             std::fs::write(&script, SCRIPT.replace("MORE", more))?;
             std::fs::set_permissions(&script, PermissionsExt::from_mode(0o755))?;
             Ok(Self { script: script.display().to_string(), _folder: folder })
         };
-        write().with_context(|| format!("cannot write to `{}`", within.display()))
+        write().context("cannot write to the folder for temporary files")
     }
 
     /// Runs the tool's command `words`, and returns the calls of the script.
@@ -125,8 +125,7 @@ pub(super) fn go(command: &[String], verb: usize, built: &Path) -> Result<Vec<Un
         !command.iter().any(|word| is_flag(word, "exec")),
         "hogwash needs the flag `-exec` of `go test` for itself"
     );
-    let capture =
-        Capture::new(built, "test", r#"ln "$1" "$own/program" 2>/dev/null || cp "$1" "$own/program""#)?;
+    let capture = Capture::new("test", r#"ln "$1" "$own/program" 2>/dev/null || cp "$1" "$own/program""#)?;
     // `-C` must be the first flag. Without `-count`, Go would take results from its cache.
     let first = command.get(verb + 1).filter(|word| is_flag(word, "C"));
     let at = (verb + 1 + first.map_or(0, |word| if word.contains('=') { 1 } else { 2 })).min(command.len());
@@ -140,13 +139,13 @@ pub(super) fn go(command: &[String], verb: usize, built: &Path) -> Result<Vec<Un
 }
 
 /// The test binaries of `cargo test`, whose verb is at `verb`.
-pub(super) fn cargo(command: &[String], verb: usize, built: &Path, note: &dyn Fn(&str)) -> Result<Vec<Unit>> {
+pub(super) fn cargo(command: &[String], verb: usize, note: &dyn Fn(&str)) -> Result<Vec<Unit>> {
     let mut flags = command
         .iter()
         .take_while(|word| *word != "--")
         .map(|word| word.split('=').next().unwrap_or_default());
     ensure!(!flags.clone().any(|flag| flag == "--doc"), "hogwash can't run the examples in documentation");
-    let capture = Capture::new(built, "test", "")?;
+    let capture = Capture::new("test", "")?;
     let runner = serde_json::json!([capture.script]);
     // A runner for the host's triple would win against one for a `cfg`.
     let mut ours = Vec::from_iter(

@@ -1,6 +1,7 @@
 //! `mvn test`: takes the JVM that Surefire would fork, with its classes and properties, and gives it a launcher that reports facts.
 
 use super::build::{Call, Capture};
+use super::project::concealed;
 use super::unit::Unit;
 use anyhow::{Context, Result, bail, ensure};
 use scenarios::store::fingerprint;
@@ -133,7 +134,7 @@ fn unit(call: &Call, built: &Path) -> Result<Option<Unit>> {
             .iter()
             .flatten()
             .filter(|(name, _)| is_kept(name))
-            .map(|(name, value)| format!("-D{name}={value}")),
+            .map(|(name, value)| format!("-D{name}={}", concealed(value))),
     );
     let filters = FILTERS
         .iter()
@@ -149,7 +150,7 @@ fn unit(call: &Call, built: &Path) -> Result<Option<Unit>> {
         .iter()
         .filter(is_new)
         .filter(|(name, _)| !["_", "OLDPWD", "PWD", "SHLVL"].contains(&name.as_str()));
-    let mut variables = BTreeMap::from_iter(variables.map(|(name, value)| (name.clone(), value.clone())));
+    let mut variables = BTreeMap::from_iter(variables.map(|(name, value)| (name.clone(), concealed(value))));
     variables.insert("CLASSPATH".to_owned(), classes.join(":"));
     let (label, folder) = (call.label(), Some(call.folder.clone()));
     Ok(Some(Unit { label, runner: Runner::Facts, words, folder, variables, results: Vec::new() }))
@@ -157,7 +158,7 @@ fn unit(call: &Call, built: &Path) -> Result<Option<Unit>> {
 
 /// The JVMs of the Maven command `command`.
 pub(super) fn units(command: &[String], built: &Path) -> Result<Vec<Unit>> {
-    let capture = Capture::new(built, "java", KEEP)?;
+    let capture = Capture::new("java", KEEP)?;
     let ours = ["--batch-mode".to_owned(), format!("-Djvm={}", capture.script)]
         .into_iter()
         .chain(FLAGS.map(str::to_owned));

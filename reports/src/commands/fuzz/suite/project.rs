@@ -94,10 +94,15 @@ impl Project {
     pub(super) fn inside(&self, text: &str) -> String {
         let Some((top, _)) = &self.top else { return text.to_owned() };
         let top = top.display().to_string();
-        let text = text.replace(&format!("{top}/"), &format!("{INSIDE}/"));
-        text.strip_suffix(&top)
-            .filter(|rest| rest.is_empty() || rest.ends_with(['=', ':']))
-            .map_or(text.clone(), |rest| format!("{rest}{INSIDE}"))
+        let mut inside = String::new();
+        // A path may be the value of a flag, or one of a list.
+        for part in text.split_inclusive(['=', ':', ',']) {
+            let rest = part
+                .strip_prefix(&top)
+                .filter(|rest| rest.is_empty() || rest.starts_with(['/', '=', ':', ',']));
+            inside.extend(rest.map_or([part, ""], |rest| [INSIDE, rest]));
+        }
+        inside
     }
 
     /// Whether `frame` is in one of its source files.
@@ -117,6 +122,16 @@ pub(super) fn is_public(name: &str, value: &str) -> bool {
     let has_password = value.contains('@') || sim::secrets::password_fields(value).next().is_some();
     sim::secrets::is_harmless(name, value)
         || !has_password && OF_RUNTIMES.split_whitespace().any(|known| known == name)
+}
+
+/// `text`, or a reference if it is the value of a secret variable of the caller. A build tool may pass one on.
+pub(super) fn concealed(text: &str) -> String {
+    let all =
+        std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    let mut secrets = all.filter(|(name, value)| !value.starts_with('/') && !is_public(name, value));
+    secrets
+        .find(|(_, value)| value == text)
+        .map_or_else(|| text.to_owned(), |(name, _)| sim::secrets::reference(&name))
 }
 
 /// The caller's line of `/etc/passwd`, unless that is root.

@@ -128,7 +128,15 @@ impl<'a> Results<'a> {
         let (Suites { project, program, arguments, .. }, test) = (self.suites, row.test);
         let trial = test.failure()?;
         let end = trial.failure(row.name)?;
-        let mut lines = Vec::from_iter(end.detail.trim_end().lines().take(DETAIL_LINES).map(str::to_owned));
+        // After a crash's message, only the project's own lines of its stacks.
+        let (message, stacks) =
+            end.detail.split_once("\n\n").filter(|_| end.step == Step::Crash).unwrap_or((&end.detail, ""));
+        let own = stacks.lines().filter(|line| project.inside(line.trim()) != line.trim());
+        let own = own.filter_map(|line| {
+            Some(format!("    at {}", line.split_whitespace().next()?.rsplit('/').next()?))
+        });
+        let mut lines =
+            Vec::from_iter(message.trim_end().lines().map(str::to_owned).chain(own).take(DETAIL_LINES));
         let first = lines.first().cloned().unwrap_or_default();
         if end.step != Step::Fail {
             lines.splice(..lines.len().min(1), [format!("it {}: {first}", end.step.verb())]);
@@ -200,13 +208,25 @@ impl<'a> Results<'a> {
                     seeds(&examined.not_deterministic)
                 ));
             }
-            let empty = examined.first.as_ref().filter(|first| first.is_empty && !has_run);
-            lines.extend(
-                empty
-                    .and_then(|first| first.error.as_ref())
-                    .map(|why| format!("NOTHING TESTED {label}: {why}")),
-            );
+            let empty = examined.first.as_ref().filter(|first| first.is_empty);
+            lines.extend(empty.and_then(|first| first.error.as_ref()).map(|why| match has_run {
+                true => format!("no test has run in {label}"),
+                false => format!("NOTHING TESTED {label}: {why}"),
+            }));
+            lines.extend((examined.seeds == 0).then(|| format!("NOT TRIED {label}")));
+            if let Some(first) = examined.first.as_ref().filter(|_| examined.never_starts()) {
+                lines.push(format!(
+                    "{}\nerror: `{label}` ends before its first test",
+                    first.output.join("\n")
+                ));
+            }
         }
+        lines.extend(
+            self.all.is_empty().then(|| "NOTHING TESTED: the command has no test program".to_owned()),
+        );
+        lines.extend(
+            self.missing().filter(|_| has_run).map(|name| format!("NOTHING TESTED for `--test {name}`")),
+        );
         let names = |is_meant: &dyn Fn(&Row<'_>) -> bool| {
             let names =
                 Vec::from_iter(self.rows.iter().filter(|row| is_meant(row)).map(|row| self.title(row)));
@@ -235,6 +255,17 @@ impl<'a> Results<'a> {
             counted(self.seeds(), "seed")
         ));
         lines
+    }
+
+    /// The names after `--test` for which no test has run.
+    fn missing(&self) -> impl Iterator<Item = &String> {
+        self.suites.arguments.test.iter().filter(|wanted| {
+            !self.rows.iter().filter(|row| row.status != Status::Skipped).any(|row| {
+                let runner = self.suites.units[row.unit].runner;
+                let own = self.suites.own(row.unit, std::slice::from_ref(wanted));
+                own.iter().any(|name| name.is_empty() || name == row.name || runner.is_below(row.name, name))
+            })
+        })
     }
 
     fn seeds(&self) -> u64 {
@@ -314,12 +345,13 @@ impl<'a> Results<'a> {
         match () {
             () if interrupt::has_come() => Exit::Interrupted,
             () if has(|examined| !examined.not_deterministic.is_empty()) => Exit::NotDeterministic,
+            () if has(Examined::never_starts) => Exit::Usage,
             () if self.failures().next().is_some() => Exit::Violation,
+            () if self.suites.host.is_none() && self.missing().next().is_some() => Exit::NothingRan,
+            () if has(|examined| examined.seeds == 0) => Exit::NothingRan,
             () if has(|examined| !examined.errors.is_empty()) => Exit::NothingRan,
             // A build tool goes on to its other packages, whose tests its filter may match.
-            () if self.count(Status::Passed) == 0 && (self.suites.host.is_none() || self.seeds() == 0) => {
-                Exit::NothingRan
-            }
+            () if self.count(Status::Passed) == 0 && self.suites.host.is_none() => Exit::NothingRan,
             () if self.suites.arguments.strict && self.count(Status::Passed) == 0 => Exit::NothingRan,
             () if self.suites.arguments.strict && self.left() > 0 => Exit::Undecided,
             () => Exit::Success,

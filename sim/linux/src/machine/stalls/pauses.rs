@@ -65,20 +65,18 @@ impl Thread {
     /// Waits while it is held between two turns. Returns whether it has waited.
     pub(crate) async fn await_pause(&self) -> bool {
         let host = &self.process.host;
-        let lingers = host.stalls.lingerer.get().filter(|(slot, _)| *slot == self.slot);
-        if let Some((_, time)) = lingers {
-            host.stalls.lingerer.set(None);
-            self.note_sleep(Some(crate::machine::wait::Limit::After(time)));
-            sim::time::sleep(time).await;
-            self.note_waking();
+        let lingers = host.stalls.lingerer.borrow_mut().take_if(|one| one.slot == self.slot);
+        let has_lingered = lingers.is_some();
+        if let Some(lingerer) = lingers {
+            Box::pin(self.linger(lingerer)).await;
         }
         let Some(active) = host.active_fault().filter(|active| active.stall.together) else {
-            return lingers.is_some();
+            return has_lingered;
         };
         let is_paused = || now_ns() < host.stalls.pauses.borrow().until_ns;
         let has_paused = is_paused() || Box::pin(self.begin_pause(&active)).await;
         if !has_paused {
-            return lingers.is_some();
+            return has_lingered;
         }
         loop {
             let until_ns = host.stalls.pauses.borrow().until_ns;
