@@ -13,7 +13,6 @@ env:
   TIME_LIMIT: 5h
 jobs:
   sweep:
-    # A run replays wherever the same programs are, so keep their version fixed.
     runs-on: ubuntu-24.04
     strategy:
       fail-fast: false
@@ -24,10 +23,9 @@ jobs:
       - uses: OWNER/hogwash/.github/actions/hogwash@REFERENCE
         with:
           command: install
-      # The programs of your cluster.
-      - run: sudo apt-get update && sudo apt-get install --yes etcd-server
+      # A run replays wherever the same programs are, so give your images exact tags.
       - run: |
-          $HOGWASH fuzz "$SYSTEM" --sweep --base ${{ github.run_id }} --shard ${{ matrix.shard }}/4 --time-limit "$TIME_LIMIT" --store store-${{ matrix.shard }}
+          $HOGWASH fuzz "$SYSTEM" --pull --sweep --base ${{ github.run_id }} --shard ${{ matrix.shard }}/4 --time-limit "$TIME_LIMIT" --store store-${{ matrix.shard }}
       - if: always()
         uses: actions/upload-artifact@v4
         with:

@@ -1,4 +1,4 @@
-# Sweeps a cluster each night in eight shards, and merges them. The image holds hogwash, your file and its programs, and the claim has
+# Sweeps a cluster each night in eight shards, and merges them. The image holds hogwash and your file, and the claim has
 # to let many pods write. The job's UID gives a new base seed. Pod 0 merges: its exit code is the verdict, and it leaves junit.xml and
 # sweep.html in the job's folder. A pod that is evicted continues from its shard's folder.
 # Each node needs `hogwash doctor --seccomp` as /var/lib/kubelet/seccomp/hogwash.json.
@@ -41,7 +41,7 @@ spec:
                 - { name: SHARDS, value: "8" }
                 - { name: SECONDS_OF_SEARCH, value: "28800" }
                 # How long the merge waits beyond that for a pod that may be lost.
-                - { name: SECONDS_OF_GRACE, value: "900" }
+                - { name: SECONDS_OF_GRACE, value: "1800" }
                 - name: JOB_UID
                   valueFrom:
                     fieldRef: { fieldPath: "metadata.labels['batch.kubernetes.io/controller-uid']" }
@@ -62,7 +62,7 @@ spec:
                     exec "$HOGWASH" merge "$@" --partial --junit "$night/junit.xml" --store "$night"
                   fi
                   left=$((end - $(date +%s))) seed=$(echo "$JOB_UID" | tr -d -)
-                  "$HOGWASH" fuzz "$SYSTEM" --sweep --seed-from-commit "$seed" --shard "$shard/$SHARDS" --jobs 2 \
+                  "$HOGWASH" fuzz "$SYSTEM" --pull --sweep --seed-from-commit "$seed" --shard "$shard/$SHARDS" --jobs 2 \
                     --time-limit "$((left > 0 ? left : 0))s" --store "$night/$shard" &
                   # As the container's first process, this shell gets the signal of an eviction.
                   trap 'kill $!; wait; exit 143' TERM

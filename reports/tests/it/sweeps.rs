@@ -32,7 +32,7 @@ impl Folder {
     fn hogwash(&self, arguments: &str) -> (i32, String) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
         command.args(arguments.split(' ')).env("TOKEN", "it's Zq81 secret").current_dir(&self.0);
-        let output = command.output().unwrap();
+        let output = command.env("HOGWASH_SHRINK_FOR", "0s").output().unwrap();
         (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
     }
 

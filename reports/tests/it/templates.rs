@@ -95,6 +95,7 @@ fn with_worker() -> tempfile::TempDir {
 fn of_night(folder: &Path, script: &str, variables: &[(&str, &str)]) -> (i32, String) {
     let mut command = Command::new("sh");
     command.args(["-c", script]).current_dir(folder).envs(variables.iter().copied());
+    command.env("HOGWASH_SHRINK_FOR", "0s");
     let output =
         command.env("HOGWASH", env!("CARGO_BIN_EXE_hogwash")).env("SYSTEM", "w.toml").output().unwrap();
     (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
