@@ -71,12 +71,12 @@ Examples:
   hogwash replay latest
   hogwash replay scenarios/regressions/lost-ack.toml")]
     Replay(ReplayArgs),
-    /// Run scenarios with many seeds on all cores, and group the violations
+    /// Run a compose file, scenarios or your own tests with many seeds, and group the violations
     #[cfg(not(live))]
     #[command(after_help = "\
 Examples:
   hogwash fuzz compose.yaml
-  hogwash fuzz --seeds 100 -- ./flaky.test
+  hogwash fuzz --seeds 100 -- go test ./...
   hogwash fuzz scenarios/
   hogwash fuzz swarm/partitions --seeds 200
   hogwash fuzz my-server.toml --sweep --time-limit 2min

@@ -1,4 +1,9 @@
 //! Makes the runs that rehearse a change, and turns what they record into answers.
+//!
+//! A recording also makes the state in which later requests begin, so every simulation needs its own. The rollout starts and
+//! stops each replica itself. The questions about faults and load need all replicas of one version, with their start order and
+//! health checks. Measuring the reach changes the timing, and a faster clock must be faster from the start. None of these can
+//! be a branch of the rollout: both versions must be alive at once, and a branch runs only while its original stands still.
 
 mod findings;
 mod overview;

@@ -5,11 +5,12 @@ use clap::{Command, CommandFactory};
 use std::fmt::Write;
 
 /// What a reader has, and the arguments to begin with.
-const STARTS: [(&str, &str); 6] = [
+const STARTS: [(&str, &str); 7] = [
     ("a pipeline", "fuzz compose.yaml"),
     ("a cluster", "fuzz compose.yaml --sweep --time-limit 10min"),
-    ("your own service", "fuzz service.toml --sweep --time-limit 10min"),
-    ("a flaky test", "fuzz -- ./pool.test"),
+    ("an upgrade of it", "survive new.yaml --from old.yaml"),
+    ("a service or harness", "fuzz compose.yaml --sweep --time-limit 10min"),
+    ("a flaky test", "fuzz -- go test ./..."),
     ("a claim of P^N", "review compose.yaml"),
     ("a pull request", "survive --from origin/main"),
 ];
@@ -39,7 +40,7 @@ pub(crate) fn command() -> Command {
         }
     };
     let starts = STARTS.iter().filter(|(_, words)| words.split(' ').next().and_then(find).is_some());
-    section("Start with what you have", joined(starts, |(has, words)| format!("  {has:18}hogwash {words}")));
+    section("Start with what you have", joined(starts, |(has, words)| format!("  {has:22}hogwash {words}")));
     let entry = |one: &Command| {
         let (name, example) = (one.get_name(), example(one).unwrap_or_default());
         format!("  {literal}{name:13}{literal:#}{}\n{:17}{example}", purpose(one), "")

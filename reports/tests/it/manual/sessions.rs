@@ -2,8 +2,8 @@
 //! its own for any number of lines.
 //!
 //! The commands of a page share a folder. A block whose first line is a comment with a file name in its language,
-//! such as `# redis.toml`, is saved there, and `cat FILE` shows a file. Commands run the debug build, or the program in
-//! `HOGWASH`. `HOGWASH_PAGE` selects the pages of the manual whose path contains it.
+//! such as `# redis.toml`, is saved there, `cat FILE` shows a file, and `sed … >FILE` makes one. Commands run the debug
+//! build, or the program in `HOGWASH`. `HOGWASH_PAGE` selects the pages of the manual whose path contains it.
 
 use super::{Block, Page, assert_none, pages, root};
 use crate::skip::skip;
@@ -15,6 +15,8 @@ const NEEDS: &[(&str, &[&str])] = &[
     ("redis", &["redis-server"]),
     ("etcd.toml", &["etcd"]),
     ("etcd.yaml", &["etcd"]),
+    ("coreos/etcd", &["etcd"]),
+    ("test_shop.py", &["python3"]),
     ("k8s.yaml", &["nginx"]),
     ("kubernetes/", &["python3"]),
     ("haproxy-checks", &["haproxy", "python3", "redis-server"]),
@@ -53,7 +55,7 @@ fn sessions(block: &str) -> Vec<Session> {
 }
 
 /// The example that a command runs, and its arguments: `hogwash …`, or `cargo run --release -- …`.
-/// `cat` stays the first argument.
+/// `cat` and `sed` stay the first argument.
 fn arguments(command: &str) -> (Option<String>, Vec<String>) {
     let mut words = Vec::new();
     for (index, part) in command.split('"').enumerate() {
@@ -68,6 +70,7 @@ fn arguments(command: &str) -> (Option<String>, Vec<String>) {
     match words[0].as_str() {
         "hogwash" => (None, words[1..].to_vec()),
         "cat" => (None, words),
+        "sed" => (None, vec!["sed".to_owned(), command.to_owned()]),
         "cargo" if words[1] == "run" => {
             let example =
                 words.iter().position(|word| word == "--example").map(|flag| words[flag + 1].clone());
@@ -166,6 +169,10 @@ impl Session {
     /// Runs it in `folder`, and describes the difference if it prints something else.
     fn differs(self, folder: &Path) -> Option<String> {
         let Self { example, arguments, output } = self;
+        if arguments.first().is_some_and(|word| word == "sed") {
+            let status = Command::new("sh").args(["-c", &arguments[1]]).current_dir(folder).status().unwrap();
+            return (!status.success()).then(|| format!("`{}` fails", arguments[1]));
+        }
         if arguments.first().is_some_and(|word| word == "cat") {
             let text = std::fs::read_to_string(folder.join(&arguments[1])).unwrap_or_default();
             return (!fits(&output, &text.lines().collect::<Vec<_>>())).then(|| {

@@ -1,4 +1,9 @@
 //! Whether the versions, each alone, do the same. Then most stages that mix them can show nothing new.
+//!
+//! Most changes leave the stores and messages as they are, so mixing the versions can show nothing new. To find that out,
+//! hogwash runs each version twice, and compares their statements, rows, messages and answers word by word. It ignores values
+//! that differ between two runs of one version. It sees neither the headers of answers, nor the statements of SQLite, nor the
+//! contents of plain files, nor more than 16 KiB of a message.
 
 use super::references::{Book, main_slot};
 use super::script::Script;

@@ -1,4 +1,19 @@
 //! Whether a stage runs changed code. One that runs none does what the old version does alone, if both versions store the same.
+//!
+//! Tokens, hashes and signatures differ in each run, so they can't be compared. Therefore these stages stay:
+//!
+//! - Each version runs on the data and sessions that the other has left. The new version also gets the old one's queued jobs
+//!   and incomplete rows.
+//! - If clients send back tokens that they got in answers, and the rollout lets both versions serve at once, the versions get
+//!   requests by turns.
+//! - If several changed services get requests, hogwash tries each mix of old and new services that the rollout passes through.
+//!
+//! Such a stage can only differ from the old version if changed code runs in it. So for equal versions, hogwash first measures
+//! which requests run that code, and skips each stage in which the new version gets none of them. For example, if only a write
+//! has changed, the new version isn't asked to read the old one's data. The rollback is always asked.
+//!
+//! That needs a smoke test and no `--shard`. Only code may differ, and each changed function must run for a recorded request,
+//! and never at a start or for a timer. Other data could still lead a read into a changed function, which hogwash then misses.
 
 use super::Version;
 use super::trials::Act;

@@ -1,4 +1,7 @@
 //! Decides when a server whose master keeps replacing its workers has failed. The master itself never ends, and each try is costly.
+//!
+//! A server counts as not started if its worker processes keep failing, even if its master process still listens. After five
+//! failures in a row, hogwash pauses it for 30 s, in case it waits for another service, and allows three more tries.
 
 use sim::control;
 use sim::history::NodeIndex;

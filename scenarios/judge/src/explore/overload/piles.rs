@@ -1,6 +1,12 @@
 //! Requests pile up at a callee that is slow. Once it answers again, the system must recover.
 //!
 //! Pools, threads and workers are counts, so this needs no model of CPU time, and no lasting load.
+//!
+//! To build a pile, hogwash holds back all calls of one replica to a database or cache, or one kind of call to a service. It
+//! doubles the number of concurrent requests until no further one reaches that call, as happens when a pool is full. It stops
+//! at 64 requests for each process, or 256 in all. Requests with a password stop at 12, since hashing is costly. Then the
+//! callee answers again, and the application must recover. Only the calls that background jobs make to a service stay
+//! unanswered, since a job has no user who would hang up.
 
 mod budget;
 mod crowd;
