@@ -4,7 +4,7 @@
 use crate::general::processes::Log;
 use crate::names::Names;
 use crate::tolerances::LOG_RECENT_NS;
-use sim::description::{Workload, runs_once};
+use sim::description::{Work, Workload, runs_once};
 use sim::history::{Down, Event, Fact, NodeIndex};
 use sim::plan::Plan;
 use sim::stack::{CLUSTER, IMAGE, is_image_path};
@@ -53,6 +53,8 @@ impl Formation {
 /// Watches the host's programs that stand in for images, until each has shown that it starts.
 pub(crate) struct StandIns {
     unproven: BTreeMap<NodeIndex, StandIn>,
+    /// Whether one answer shows that the system does without them, as an application may.
+    are_optional: bool,
 }
 
 #[derive(Default)]
@@ -68,7 +70,8 @@ struct StandIn {
 impl StandIns {
     pub(crate) fn new(plan: &Plan) -> Self {
         // The judge of an application starts and stops programs itself, and has its own words for that.
-        let is_watched = !Workload::of(&plan.settings).is_application();
+        let work = Workload::of(&plan.settings).work;
+        let is_watched = work != Work::Recording;
         let unproven = (0..).zip(&plan.nodes).filter_map(|(index, node)| {
             let key =
                 |key: &str| plan.settings.get(&format!("{}.{key}", node.role)).map_or("", String::as_str);
@@ -77,7 +80,7 @@ impl StandIns {
             (is_watched && stands_in && !runs_once(key))
                 .then(|| (NodeIndex(index), StandIn { image, ..StandIn::default() }))
         });
-        Self { unproven: unproven.collect() }
+        Self { unproven: unproven.collect(), are_optional: work == Work::Pages }
     }
 
     /// When and why a stand-in failed for the first time, if the run ends with `event`, and it never did better.
@@ -90,6 +93,7 @@ impl StandIns {
             })
         };
         match &event.fact {
+            Fact::Receive { .. } if self.are_optional => self.unproven.clear(),
             Fact::FaultStart { .. } | Fact::Receive { .. } => {
                 self.unproven.retain(|_, own| own.failure.is_some())
             }

@@ -76,6 +76,12 @@ impl Keys<'_> {
         let is_launched = !self.has_image() && instance.needs_launch();
         let mut launch =
             if is_launched { instance.launch(&self.seat()).map_err(cannot)? } else { Launch::default() };
+        let is_server = |word: &&mut String| instance.product.version.first() == Some(&word.as_str());
+        if let Some(word) = launch.words.first_mut().filter(is_server)
+            && let Some(path) = super::release::installed(instance.product, self.get(IMAGE))
+        {
+            *word = path;
+        }
         launch.environment.extend(limited.environment);
         launch.texts.extend(limited.texts);
         launch.added.extend(limited.added);

@@ -1,11 +1,14 @@
 //! Whether the host has the release that the image of a tested cluster names.
 
-use super::software::{Software, software};
+use super::software::{Software, number, output, software};
+use crate::Program;
 use crate::known_products::Product;
 use sim::description::System;
 use sim::plan::Plan;
 use sim::stack::{IMAGE, Stack, listed_roles};
+use std::collections::BTreeMap;
 use std::fmt;
+use std::sync::{Mutex, PoisonError};
 
 /// The host's program would stand in for an image of another release, so a verdict wouldn't be about that image.
 #[derive(Debug)]
@@ -46,6 +49,29 @@ pub fn other_release(plan: &Plan, stack: &dyn Stack) -> Option<OtherRelease> {
     let is_other = |one: &Software| !is_named(&one.image, one.version.as_deref().unwrap_or_default());
     let mut all = software(plan, stack).into_iter();
     all.find(|one| one.is_from_host && is_tested(&one.role) && is_other(one)).map(OtherRelease)
+}
+
+/// The program of `product` that has the release of `image`, if the host's `PATH` has that behind another.
+#[expect(clippy::disallowed_methods, reason = "the programs are files of the host")]
+pub(super) fn installed(product: &Product, image: &str) -> Option<String> {
+    static VERSIONS: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
+    let (name, arguments) = product.version.split_first().filter(|_| !releases(image).is_empty())?;
+    let mut paths = Vec::from_iter(sim::host::path().split(':').map(|folder| format!("{folder}/{name}")));
+    paths.retain(|path| std::path::Path::new(path).is_file());
+    let file = |path: &String| std::fs::canonicalize(path).ok();
+    paths.iter().find(|path| file(path) != file(&paths[0]))?;
+    let mut versions = VERSIONS.lock().unwrap_or_else(PoisonError::into_inner);
+    // All are asked at once, by the check before a run: no simulation can start another.
+    for path in &paths {
+        let command = [path.as_str()].iter().chain(arguments).map(|word| (*word).to_owned()).collect();
+        let ask = || number(&output(Program { command, ..Program::default() })?);
+        versions.entry(path.clone()).or_insert_with(|| ask().unwrap_or_default());
+    }
+    paths
+        .iter()
+        .position(|path| is_named(image, &versions[path]))
+        .filter(|at| *at > 0)
+        .map(|at| paths[at].clone())
 }
 
 fn numbers(text: &str) -> Vec<u32> {

@@ -110,7 +110,7 @@ impl Keys<'_> {
 }
 
 /// What `program` prints, if it ends well.
-fn output(program: Program) -> Option<String> {
+pub(super) fn output(program: Program) -> Option<String> {
     crate::supported().ok()?;
     let lines = Arc::new(Mutex::new(Vec::new()));
     let heard = lines.clone();
@@ -125,7 +125,7 @@ fn output(program: Program) -> Option<String> {
 }
 
 /// The first version in `text`, such as `2.10.22`.
-fn number(text: &str) -> Option<String> {
+pub(super) fn number(text: &str) -> Option<String> {
     let mut words =
         text.split(|sign: char| !sign.is_ascii_digit() && sign != '.').map(|word| word.trim_matches('.'));
     words.find(|word| word.contains('.')).map(str::to_owned)
