@@ -5,6 +5,7 @@ use crate::question::{Kind, Question, Setting, Spare};
 use crate::roles::{Restart, Role};
 use crate::stores;
 use programs::known_products::Instance;
+use sim::description::{Basis, Failover, System};
 use sim::fault::{ClockStep, DiskError, Inject, On, Share, SlowDisk};
 use sim::secrets::Mask;
 use sim::text::quoted;
@@ -72,9 +73,15 @@ fn replicas(layout: &Layout<'_>, role: &Role) -> Vec<Question> {
     let is_monitor = |role: &Role| role.instance.as_ref().is_some_and(Instance::manages_failover);
     let is_monitored = !is_monitor(role)
         && layout.roles.iter().any(|other| is_monitor(other) && layout.connects(other, role));
-    let has_failover = is_monitored || role.nodes.len() > 1 && layout.connects(role, role);
+    let is_seen = is_monitored || role.nodes.len() > 1 && layout.connects(role, role);
+    // What the team declares counts before what a run shows.
+    let system = System::of(layout.plan);
+    let set = system.replicas.iter().find(|set| set.roles.contains(&role.name));
+    let declared = set.map(|set| &set.failover).filter(|it| it.basis == Basis::Declared);
+    let has_failover = declared.map_or(is_seen, |failover| failover.value != Failover::None);
+    let has_spare = set.is_none_or(|set| set.may_fail.basis != Basis::Declared || set.may_fail.value > 0);
     // Users ask the nodes of their own target in turn, with no balancer that avoids a failed one.
-    let is_covered = !stores::entrances(layout.plan).contains(&role.name);
+    let is_covered = has_spare && !stores::entrances(layout.plan).contains(&role.name);
     let mut all = Vec::new();
     if has_failover && is_covered {
         all.push(gone(Kind::Failover, 60).sparing(Some(Spare::Primary)));
@@ -84,7 +91,8 @@ fn replicas(layout: &Layout<'_>, role: &Role) -> Vec<Question> {
         all.push(gone(Kind::Gone, 30).sparing(spare));
         all.push(rolling(ask(Kind::RollingRestart, role, "restarts, one by one"), 0, role));
     } else if layout.has_twin(role) {
-        all.push(gone(Kind::Gone, 30).sparing(Some(Spare::Replica)));
+        let spare = if has_failover && declared.is_some() { Spare::Primary } else { Spare::Replica };
+        all.push(gone(Kind::Gone, 30).sparing(has_spare.then_some(spare)));
     }
     all
 }

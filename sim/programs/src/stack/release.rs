@@ -52,7 +52,6 @@ pub fn other_release(plan: &Plan, stack: &dyn Stack) -> Option<OtherRelease> {
 }
 
 /// The program of `product` that has the release of `image`, if the host's `PATH` has that behind another.
-#[expect(clippy::disallowed_methods, reason = "the programs are files of the host")]
 pub(super) fn installed(product: &Product, image: &str) -> Option<String> {
     static VERSIONS: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
     let (name, arguments) = product.version.split_first().filter(|_| !releases(image).is_empty())?;
