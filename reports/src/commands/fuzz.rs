@@ -44,8 +44,6 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         return suites.fuzz();
     }
     let selection = select(program, arguments, suites.as_ref())?;
-    #[cfg(not(hogwash_lean))]
-    let selection = super::survive::begin_with(program, arguments, selection)?;
     let shrink_for = causes::time(arguments.shrink_for)?;
     let started = started(arguments, &selection)?;
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;
@@ -159,6 +157,8 @@ fn select(program: &Program, arguments: &FuzzArgs, suites: Option<&suite::Suites
     if wanted.is_empty() && !selection.scenarios.is_empty() && !program.common.quiet {
         eprintln!("these are hogwash's own scenarios: name your files or their folder to test your system");
     }
+    #[cfg(not(hogwash_lean))]
+    let selection = super::survive::begin_with(program, arguments, selection)?;
     Ok(selection)
 }
 

@@ -125,3 +125,30 @@ fn the_pods_of_a_stateful_set_form_a_cluster() {
         &["HELD", "store-0, store-1, store-2: the host's etcd"],
     );
 }
+
+#[test]
+#[ignore = "slow: it runs three members of etcd twice"]
+fn clients_show_a_certificate_and_a_missing_one_is_named() {
+    needs_programs!();
+    let variables = "ETCD_CERT_FILE: /tls/own.pem\n  ETCD_KEY_FILE: /tls/key.pem\n  ETCD_TRUSTED_CA_FILE: /tls/own.pem\n  ETCD_CLIENT_CERT_AUTH: 'true'";
+    let mut file = etcd_with(variables).replace("&member\n", "&member\n  volumes: ['./tls:/tls']\n");
+    for host in ["0.0.0.0", "etcd1", "etcd2", "etcd3"] {
+        file = file.replace(&format!("http://{host}:2379"), &format!("https://{host}:2379"));
+    }
+    let Some(place) = Place::with(&[("compose.yaml", &file)]) else { return };
+    let folder = place.0.path().join("tls");
+    std::fs::create_dir(&folder).unwrap();
+    place.expect("run compose.yaml", 2, &["needs the file /tls/own.pem"]);
+    let words = "req -x509 -newkey rsa:2048 -nodes -keyout key.pem -out own.pem -days 3650 -subj /CN=etcd -addext subjectAltName=IP:127.0.0.1,IP:0.0.0.0";
+    assert!(
+        Command::new("openssl")
+            .args(words.split(' '))
+            .current_dir(&folder)
+            .output()
+            .unwrap()
+            .status
+            .success()
+    );
+    place.expect("run compose.yaml --set workload.draw=false", 0, &["HELD", "linearizable"]);
+    place.expect("replay latest", 0, &[]);
+}

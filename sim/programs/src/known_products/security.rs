@@ -1,5 +1,4 @@
 //! What the configuration of a server asks of its clients: TLS, a certificate, and a login.
-#![expect(clippy::disallowed_methods, reason = "keystores are files of the host, which its tools read")]
 
 use super::{Config, Instance};
 use std::collections::BTreeMap;
