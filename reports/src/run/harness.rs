@@ -3,9 +3,10 @@
 use super::analysis::{Analysis, Subject, Topic};
 use sim::description::Workload;
 use sim::duration_text::readable;
+use sim::fault::{Group, Inject};
 use sim::history::Fact;
 use sim::text::counted;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     let mut found = Analysis::new("harness", Topic::Setup, "What the harness ran");
@@ -13,8 +14,16 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
         return found;
     }
     let (mut commands, mut latency) = (BTreeMap::<String, u64>::new(), None);
+    let mut unusual = BTreeSet::new();
     for event in run.events() {
         match event.fact {
+            Fact::FaultStart { fault, .. } => {
+                let inject = run.plan.faults.get(fault as usize).map(|fault| &fault.inject);
+                let is_unusual = |inject: &&Inject| {
+                    matches!(inject, Inject::PowerLoss(_)) || inject.kind().group == Group::Disk
+                };
+                unusual.extend(inject.filter(is_unusual).map(|inject| inject.kind().word));
+            }
             Fact::Command { name, .. } => *commands.entry(name).or_default() += 1,
             Fact::Throttle { by_ns } => {
                 latency = Some((latency.map_or(event.at_ns, |(from_ns, _)| from_ns), by_ns))
@@ -31,6 +40,13 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
             "template",
             format!("{template}: {}", Vec::from_iter(commands.iter().map(each)).join(", ")),
             3,
+        );
+    }
+    if !unusual.is_empty() && !run.broken.is_empty() {
+        let kinds = Vec::from_iter(unusual).join(", ");
+        found.line(
+            "disks",
+            format!("Antithesis has no such faults: {kinds}; shrinking shows whether they are needed"),
         );
     }
     if let Some((from_ns, by_ns)) = latency {

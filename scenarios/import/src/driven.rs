@@ -24,7 +24,8 @@ const CLUSTER_LEAST: u64 = 3;
 /// Such a system. Its list has the roles that faults hit.
 pub(super) struct Driven {
     is_harness: bool,
-    servers: Vec<String>,
+    /// Each with the faults that spare it.
+    servers: Vec<(String, String)>,
     /// The number of their nodes.
     nodes: u64,
 }
@@ -69,10 +70,11 @@ pub(super) fn arrange(project: &mut Project, arguments: &Selection) -> Result<()
             && matches!(given(&service.deployment.own, KIND), None | Some("server" | "auto"))
     };
     let servers = Vec::from_iter(project.services.iter().filter(is_server));
+    let exempt = |service: &Service| given(&service.deployment.own, EXEMPT).unwrap_or_default().to_owned();
     project.driven = Some(Driven {
         is_harness: client == Some(&Workload::HARNESS),
         nodes: servers.iter().map(|service| service.deployment.replicas).sum(),
-        servers: servers.into_iter().map(Service::role).collect(),
+        servers: servers.into_iter().map(|service| (service.role(), exempt(service))).collect(),
     });
     project.notes.retain(|note| note != select::ONLY_STORES);
     Ok(())
@@ -199,9 +201,12 @@ impl Driven {
 
     /// Its faults. They begin when the system works, and those of a harness wait for its commands.
     pub(super) fn faults(&self) -> String {
-        let roles = self.servers.join(", ");
-        let (one, all) =
-            (format!("{{ role = \"{roles}\", count = 1 }}"), format!("{{ role = \"{roles}\" }}"));
+        let open_to = |kind: &str| {
+            let open = self.servers.iter().filter(|(_, exempt)| !exempt.contains(kind));
+            let roles = Vec::from_iter(open.map(|(role, _)| role.as_str())).join(", ");
+            (format!("{{ role = \"{roles}\", count = 1 }}"), format!("{{ role = \"{roles}\" }}"))
+        };
+        let [(one, all), (paused, _), (apart, others)] = ["kill", "pause", "network"].map(open_to);
         let after = |nth: u32| match self.is_harness {
             true if nth > 1 => format!("{{ fact = \"command\", nth = {nth}, delay = \"1ms..30ms\" }}"),
             true => "{ fact = \"drive\", delay = \"100ms..6s\" }".to_owned(),
@@ -209,7 +214,7 @@ impl Driven {
         };
         let mut faults = vec![
             ("crash", "times = \"1..2\"", 1, "100ms..5s", format!("crash = {one}")),
-            ("pause", "chance = 0.3", 1, "1s..8s", format!("pause = {one}")),
+            ("pause", "chance = 0.3", 1, "1s..8s", format!("pause = {paused}")),
             ("power-loss", "chance = 0.3", 1, "1s..5s", format!("power-loss = {one}")),
             ("shared-power-loss", "chance = 0.3", 1, "1s..3s", format!("power-loss = {all}")),
         ];
@@ -219,15 +224,17 @@ impl Driven {
                 "chance = 0.7",
                 1,
                 "2s..10s",
-                format!("cut = {{ from = {one}, to = {all}, both-ways = true }}"),
+                format!("cut = {{ from = {apart}, to = {others}, both-ways = true }}"),
             ));
         }
         if self.is_harness {
             faults.push(("crash-in-a-command", "chance = 0.5", 8, "100ms..2s", format!("crash = {one}")));
-            faults.push(("pause-in-a-command", "chance = 0.5", 16, "1s..3s", format!("pause = {one}")));
+            faults.push(("pause-in-a-command", "chance = 0.5", 16, "1s..3s", format!("pause = {paused}")));
         }
         let mut text = String::new();
-        for (name, how_often, nth, length, inject) in faults.into_iter().filter(|_| self.nodes > 0) {
+        for (name, how_often, nth, length, inject) in
+            faults.into_iter().filter(|(.., inject)| !inject.contains(r#""""#))
+        {
             let after = after(nth);
             let _ = write!(
                 text,

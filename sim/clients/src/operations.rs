@@ -4,7 +4,8 @@ use super::pool::Pool;
 use super::restraint::{Restraint, SHED};
 use super::settings::{self, Endpoint, Settings};
 use super::{
-    Protocol, Trouble, Why, adapter, generations, messages, mix, revisions, staying, transactions, value, watched,
+    Protocol, Trouble, Why, adapter, generations, messages, mix, revisions, staying, transactions, value,
+    watched,
 };
 use sim::history::{Digest, Fact, Id, Then};
 use sim::node::record;

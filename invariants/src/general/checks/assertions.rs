@@ -15,7 +15,8 @@ pub(super) struct Assertions {
     excuses: Vec<Option<&'static str>>,
     /// The nodes that those have hit, with the first one's kind.
     excused: BTreeMap<NodeIndex, &'static str>,
-    commands: BTreeMap<u32, String>,
+    /// The name of each that runs, and whether it is the last, for which there is no excuse.
+    commands: BTreeMap<u32, (String, bool)>,
     /// By command, its first failure that is excused.
     warnings: BTreeMap<String, String>,
     skips: Skips,
@@ -62,11 +63,13 @@ impl Assertions {
                     nodes.iter().for_each(|node| _ = self.excused.entry(*node).or_insert(kind));
                 }
             }
-            Fact::Command { number, name, .. } => drop(self.commands.insert(*number, name.clone())),
+            Fact::Command { number, name, is_last } => {
+                drop(self.commands.insert(*number, (name.clone(), *is_last)))
+            }
             Fact::CommandEnd { number, failure, output } => {
-                let Some(name) = self.commands.remove(number) else { return };
+                let Some((name, is_last)) = self.commands.remove(number) else { return };
                 let text = format!("the command `{name}` ends with {failure}");
-                match self.excused.get(&event.node) {
+                match self.excused.get(&event.node).filter(|_| !is_last) {
                     _ if failure.is_empty() => self.seen += 1,
                     Some(kind) => {
                         let warning = format!(

@@ -171,5 +171,7 @@ async fn hold(mut worker: Worker, key: String, held: Duration, answer: oneshot::
         }
         Ok(true) | Err(_) => {}
     }
-    let _ = timeout(LOCK_LASTS, worker.change(json!({"op": "unlock", "key": key, "owner": owner}))).await;
+    // A replica may confirm it too, since it frees nothing there.
+    let request = json!({"op": "unlock", "key": key, "owner": owner});
+    let _ = timeout(LOCK_LASTS, worker.call(request, "anything", |_| Some(()))).await;
 }

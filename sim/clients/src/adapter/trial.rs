@@ -38,7 +38,6 @@ fn scripts() -> Vec<(&'static str, Vec<Row>)> {
     let unlock = |owner: &str| (json!({"op": "unlock", "key": "g", "owner": owner}), None);
     let delete = (json!({"op": "delete", "key": "c"}), None);
     let swaps = vec![
-        swap(json!("zero"), "one", false),
         swap(Value::Null, "one", true),
         swap(Value::Null, "two", false),
         swap(json!("zero"), "two", false),

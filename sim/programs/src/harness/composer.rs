@@ -4,7 +4,7 @@
 //! another command, so shrinking removes commands as it does requests.
 
 use super::templates::{self, Command, Kind};
-use super::{FINISH_WITHIN, TEMPLATE, await_setup, throttle};
+use super::{FINISH_WITHIN, TEMPLATE, await_setup, sdk, throttle};
 use crate::{End, Line, facts};
 use sim::control::{self, AbortHandle};
 use sim::description::Workload;
@@ -39,10 +39,16 @@ struct Run {
     has_template: bool,
     is_driving: bool,
     is_serial_waiting: bool,
+    is_given_up: bool,
     started: u32,
     running: BTreeMap<u32, (Kind, AbortHandle)>,
     /// A command that hasn't ended by itself.
     killed: Option<String>,
+    /// Whether a driver or an `anytime_` command has begun, and whether any command but the first has ended by itself.
+    has_driven: bool,
+    has_ended: bool,
+    /// The number of evaluated assertions before the drivers.
+    heard_before: u64,
 }
 
 thread_local! {
@@ -138,7 +144,9 @@ fn draw(all: &[Command], wanted: &str, rng: &mut Stream) -> (Run, String, [Optio
 async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
     if !await_setup().await {
         return give_up(
-            "no program has reported `setup_complete`, so no command and no fault began".to_owned(),
+            "no program has reported `setup_complete`, so no command and no fault began; \
+            if this is no harness, name a `client` or a `target` in `x-hogwash`"
+                .to_owned(),
         );
     }
     let seed = deployment.plan().map_or(0, sim::plan::Plan::workload_seed);
@@ -161,9 +169,9 @@ async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
     // Nobody expects a setup to sync its files.
     control::settle_disks();
     node::record(Fact::Drive { template });
-    fault::resume();
+    sdk::resume_faults();
     sleep(TICK).await;
-    with(|run| run.is_driving = true);
+    with(|run| (run.is_driving, run.heard_before) = (true, sdk::evaluated()));
     let singleton = singleton
         .map(|command| spawn(async move { await_up(&command, within).await && execute(command).await }));
     let end = Instant::now() + deployment.duration(Workload::DRIVE_FOR.0);
@@ -177,6 +185,9 @@ async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
         sleep(TICK).await;
     }
     with(|run| run.is_driving = false);
+    if with(|run| run.has_template && !run.has_driven) == Some(true) {
+        return give_up("no driver has begun: a container with commands must not end".to_owned());
+    }
     fault::pause(Duration::MAX);
     while fault::are_stopping() {
         sleep(TICK).await;
@@ -186,7 +197,9 @@ async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
 
 /// Ends the run without a verdict.
 fn give_up(reason: String) {
-    node::record(Fact::RunError { reason });
+    if with(|run| std::mem::replace(&mut run.is_given_up, true)) != Some(true) {
+        node::record(Fact::RunError { reason });
+    }
     with(|run| run.last = [None, None]);
     control::end_load();
 }
@@ -210,6 +223,7 @@ pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
     {
         sleep(TICK).await;
     }
+    let is_hung = running(&WITH_FAULTS) > 0;
     with(|run| Vec::from_iter(run.running.values().map(|(_, task)| task.clone())))
         .iter()
         .flatten()
@@ -222,12 +236,22 @@ pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
             what: format!("`{}`", skipped.name),
             why: format!("`{killed}` didn't end by itself"),
         });
+        if is_hung && other.is_none() {
+            let name = skipped.name;
+            give_up(format!("`{name}` can't run, since a command hasn't ended within `finish-within`"));
+        }
         last = other;
     }
+    let is_idle = |run: &mut Run| run.has_template && !run.has_ended && run.heard_before == sdk::evaluated();
     match last {
-        Some(last) => finish(&last, within).await,
-        None => true,
-    };
+        Some(last) if !finish(&last, within).await && !is_up(last.node) => {
+            give_up(format!("the container of `{}` has ended before it", last.name));
+        }
+        None if with(is_idle) == Some(true) => {
+            give_up("no driver has ended by itself, and no assertion was evaluated meanwhile".to_owned());
+        }
+        _ => {}
+    }
     true
 }
 
@@ -268,11 +292,13 @@ async fn execute(command: Command) -> bool {
     let task = control::spawn(command.node, on_node(command, number));
     with(|run| run.running.insert(number, (kind, control::abort_handle(&task))));
     if kind.meets_faults() {
+        with(|run| run.has_driven = true);
         coverage::reach(Workload::DRIVER_RUNS);
     }
     let has_ended = task.await.is_ok_and(|has_ended| has_ended);
     with(|run| {
         run.running.remove(&number);
+        run.has_ended |= has_ended && kind != Kind::First;
         run.killed = run.killed.take().or((!has_ended).then_some(name));
     });
     has_ended

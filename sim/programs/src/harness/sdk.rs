@@ -16,6 +16,10 @@ const FAILURES_MOST: usize = 20;
 thread_local! {
     /// Whether a program has reported `setup_complete`. Each world has its own thread.
     static IS_SET_UP: Cell<bool> = const { Cell::new(false) };
+    /// The number of messages about evaluated assertions.
+    static EVALUATED: Cell<u64> = const { Cell::new(0) };
+    /// Until when programs have asked for no faults.
+    static QUIET_NS: Cell<u64> = const { Cell::new(0) };
     /// The recorded assertions, each with whether it was evaluated and true, and the number of that record.
     static RECORDED: RefCell<BTreeSet<(String, [bool; 3], usize)>> = const { RefCell::new(BTreeSet::new()) };
 }
@@ -33,6 +37,9 @@ enum Message {
 /// Acts on `line` if it is a message of an SDK, and returns whether it is.
 pub(crate) fn hear(line: &str) -> bool {
     let Some(message) = parse(line) else { return false };
+    if matches!(message, Message::Fact(Fact::Assertion { hit: true, .. })) {
+        EVALUATED.set(EVALUATED.get() + 1);
+    }
     match message {
         Message::Fact(fact) if is_news(&fact) => node::record(fact),
         Message::SetUp if !IS_SET_UP.replace(true) => {
@@ -41,10 +48,24 @@ pub(crate) fn hear(line: &str) -> bool {
         Message::StopFaults(length) => {
             node::record(Fact::Note { text: format!("hogwash: faults pause for {length:?}") });
             fault::pause(length);
+            let length_ns = u64::try_from(length.as_nanos()).unwrap_or(u64::MAX);
+            QUIET_NS.set(QUIET_NS.get().max(time::Instant::now().as_nanos().saturating_add(length_ns)));
         }
         _ => {}
     }
     true
+}
+
+pub(super) fn evaluated() -> u64 {
+    EVALUATED.get()
+}
+
+/// Lets the faults begin, unless a program has asked for a longer pause.
+pub(super) fn resume_faults() {
+    fault::resume();
+    if let left_ns @ 1.. = QUIET_NS.get().saturating_sub(time::Instant::now().as_nanos()) {
+        fault::pause(Duration::from_nanos(left_ns));
+    }
 }
 
 /// Each process repeats its catalogue, and a script reports every evaluation.
@@ -68,8 +89,11 @@ fn parse(line: &str) -> Option<Message> {
     let text = line.trim_start_matches('\u{feff}').trim();
     let rest = text.strip_prefix('{')?.trim_start();
     rest.starts_with("\"antithesis_").then_some(())?;
-    let invalid = |why: &str| Message::Fact(Fact::InvalidFact { why: why.to_owned(), line: shortened(text) });
-    let Ok(fields) = serde_json::from_str::<Map<String, Value>>(text) else {
+    let invalid = |why: &str| Message::Fact(Fact::RunError { reason: format!("{why}: {}", shortened(text)) });
+    let read = |text: &str| serde_json::from_str::<Map<String, Value>>(text);
+    // Python writes such numbers, which JSON lacks.
+    let finite = || text.replace("-Infinity", "null").replace("Infinity", "null").replace("NaN", "null");
+    let Ok(fields) = read(text).or_else(|_| read(&finite())) else {
         return Some(invalid("a message of an SDK must be one line of JSON"));
     };
     let (name, body) = fields.iter().find(|(name, _)| name.starts_with("antithesis_"))?;
@@ -154,7 +178,7 @@ mod tests {
     #[test]
     fn a_damaged_message_is_named_and_a_log_is_left_alone() {
         for line in [r#"{"antithesis_assert": {"message": "m"}}"#, r#"{"antithesis_setup": "#] {
-            assert!(matches!(parse(line), Some(Message::Fact(Fact::InvalidFact { .. }))), "{line}");
+            assert!(matches!(parse(line), Some(Message::Fact(Fact::RunError { .. }))), "{line}");
         }
         assert_eq!(parse(r#"{ "antithesis_setup": {"status": "complete"}}"#), Some(Message::SetUp));
         assert_eq!(parse(r#"{"msg": "antithesis_setup"}"#), None);
