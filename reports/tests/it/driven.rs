@@ -124,7 +124,7 @@ fn a_failed_assertion_is_named_and_shrinking_removes_commands() {
     let hogwash = |arguments: &[&str]| hogwash(folder.path(), &[], arguments);
     let failure = r#"the assertion `few` fails on workload-app-1 at a.go:7: {"n":1}"#;
     assert_says(&hogwash(&["run", "compose.yaml"]), 1, &[failure]);
-    assert_says(&hogwash(&["shrink", "latest", crate::NO_LIMIT]), 0, &["serial_driver_a 3 times"]);
+    assert_says(&hogwash(&["shrink", "latest", crate::NO_LIMIT]), 0, &["0 faults, 3 requests"]);
 }
 
 #[test]

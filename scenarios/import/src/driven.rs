@@ -52,18 +52,18 @@ fn imply(keys: &mut Keys, key: &str, value: String) {
 }
 
 /// Finds out whether `project` is such a system, and completes its keys.
-pub(super) fn arrange(project: &mut Project, arguments: &Selection) -> Result<()> {
+pub(super) fn arranged(mut project: Project, arguments: &Selection) -> Result<Project> {
     let is_open = arguments.tests_cluster && given(&project.workload, "target").is_none();
     let client = match given(&project.workload, "client") {
-        _ if project.cluster.is_some() => return Ok(()),
+        _ if project.cluster.is_some() => return Ok(project),
         Some(client) => Workload::named(client),
         None if given(&project.workload, "adapter").is_some() => Some(&Workload::ADAPTER),
         None => (is_open && project.services.iter().any(shows_harness)).then_some(&Workload::HARNESS),
     };
     match client {
-        Some(client) if *client == Workload::ADAPTER => arrange_adapter(project)?,
-        Some(client) if *client == Workload::HARNESS => arrange_harness(project)?,
-        _ => return Ok(()),
+        Some(client) if *client == Workload::ADAPTER => arrange_adapter(&mut project)?,
+        Some(client) if *client == Workload::HARNESS => arrange_harness(&mut project)?,
+        _ => return Ok(project),
     }
     let is_server = |service: &&Service| {
         !is_job(service, &project.services)
@@ -77,7 +77,7 @@ pub(super) fn arrange(project: &mut Project, arguments: &Selection) -> Result<()
         servers: servers.into_iter().map(|service| (service.role(), exempt(service))).collect(),
     });
     project.notes.retain(|note| note != select::ONLY_STORES);
-    Ok(())
+    Ok(project)
 }
 
 fn is_job(service: &Service, all: &[Service]) -> bool {
@@ -180,6 +180,8 @@ fn shows_harness(service: &Service) -> bool {
         let text = String::from_utf8_lossy(bytes);
         SETUP_SIGNS.iter().any(|signs| signs.iter().all(|sign| text.contains(sign)))
     };
+    #[expect(clippy::disallowed_methods, reason = "a project's programs are the host's files")]
+    let read = |file: PathBuf| std::fs::read(file);
     let words = service.whole_command();
     let in_path = |word: &str| service.pin.as_ref().and_then(|pin| pin.image.program(word));
     let file = |word: &str| -> Option<PathBuf> { service.find(word).or_else(|| in_path(word)) };
@@ -188,7 +190,7 @@ fn shows_harness(service: &Service) -> bool {
         || given(&service.deployment.own, EXEMPT).is_some()
         || has_signs(words.join(" ").as_bytes())
         || service.known().is_none()
-            && files.any(|file| file.is_file() && std::fs::read(file).is_ok_and(|bytes| has_signs(&bytes)))
+            && files.any(|file| file.is_file() && read(file).is_ok_and(|bytes| has_signs(&bytes)))
 }
 
 impl Driven {

@@ -199,7 +199,7 @@ impl Project {
         services.iter().for_each(|service| service.note_env_file(&outside));
         let hidden = outside.hidden(&secrets::project_names(name.as_deref(), &whole));
         notes.iter_mut().for_each(|note| *note = printable(note, &hidden));
-        let mut project = Self {
+        let project = Self {
             title: title(name.or_else(|| arguments.tests_cluster.then(|| by_services(&services))), &whole),
             prefix: project,
             hidden,
@@ -224,8 +224,7 @@ impl Project {
             notes,
             missing_application,
         };
-        driven::arrange(&mut project, arguments)?;
-        clusters::arrange(project, arguments)
+        clusters::arrange(driven::arranged(project, arguments)?, arguments)
     }
 
     /// Whether built-in clients use its servers.

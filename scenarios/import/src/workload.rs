@@ -87,12 +87,11 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
         project.workload.iter().find(|(name, _)| name == key).map(|(_, value)| value.trim_matches('"'))
     };
     let (named, named_port) = given("target").and_then(|target| named(project, target)).unzip();
-    if project.driven.is_some() {
-        stores.clear();
-    } else if project.pipeline.is_some() {
+    if project.pipeline.is_some() {
         crate::pipeline::Pipeline::workload().into_iter().for_each(|(name, value)| key(name, value, ""));
-    } else if let Some(tested) = &project.tested {
-        tested.workload.iter().for_each(|(name, value)| key(name, value.clone(), ""));
+    } else if project.tested.is_some() || project.driven.is_some() {
+        let own = project.tested.iter().flat_map(|tested| &tested.workload);
+        own.for_each(|(name, value)| key(name, value.clone(), ""));
         stores.clear();
     } else if let Some(front) = named.or_else(|| front(project)) {
         let how =

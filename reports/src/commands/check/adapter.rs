@@ -16,9 +16,11 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// The simulated time that the servers and the trial may take.
 const DURATION_NS: u64 = 300_000_000_000;
 
-/// What was tried, each with its problem.
+/// What was tried, and its problem.
+type Try = (String, Option<String>);
+
 #[derive(Clone, Default)]
-struct Tried(Arc<Mutex<Vec<(String, Option<String>)>>>);
+struct Tried(Arc<Mutex<Vec<Try>>>);
 
 impl Observer for Tried {
     fn observe(&mut self, event: &Event) {
