@@ -124,7 +124,7 @@ fn a_failed_assertion_is_named_and_shrinking_removes_commands() {
     let hogwash = |arguments: &[&str]| hogwash(folder.path(), &[], arguments);
     let failure = r#"the assertion `few` fails on workload-app-1 at a.go:7: {"n":1}"#;
     assert_says(&hogwash(&["run", "compose.yaml"]), 1, &[failure]);
-    assert_says(&hogwash(&["shrink", "latest", crate::NO_LIMIT]), 0, &["serial_driver_a 3 times"]);
+    assert_says(&hogwash(&["shrink", "latest", crate::NO_LIMIT]), 0, &["0 faults, 3 requests"]);
 }
 
 #[test]
@@ -134,6 +134,10 @@ fn a_harness_that_cannot_be_judged_says_why() {
         (SET_UP, &[("driver_a", "")][..], 2, "its name must begin with one of first_"),
         (SET_UP, &[("finally_a", "")], 2, "a test template needs a driver"),
         ("", &[("anytime_a", "")], 4, "no program has reported `setup_complete`"),
+        (SET_UP, &[("first_a", ""), ("anytime_b", "sleep 999")], 4, "no driver has ended by itself"),
+        (SET_UP, &[("anytime_a", "sleep 999"), ("finally_b", "")], 4, "`main/finally_b` can't run"),
+        (&format!("{SET_UP}; exit"), &[("anytime_a", "")], 4, "no driver has begun"),
+        (SET_UP, &[("anytime_a", r#"echo '{"antithesis_assert": 1'"#)], 4, "must be one line of JSON"),
         (SET_UP, &[], 4, "evaluated"),
         (SET_UP, &[("anytime_a", "echo sorry; exit 3")], 1, "`main/anytime_a` ends with exit code 3: sorry"),
         (SET_UP, &[("anytime_a", ""), ("eventually_b", "sleep 999")], 1, "`main/eventually_b` hasn't ended"),
