@@ -333,7 +333,13 @@ impl<'a> Survey<'a> {
             && !self.is_one_run()
             && self.answers.iter().any(|answer| self.fails(answer)))
         .then(|| "the rules file is a text file of yours, which `--rules FILE` names".to_owned());
-        [self.notes.clone(), of_faults.unwrap_or_default(), Vec::from_iter(rules)].concat()
+        // The others stand among the questions that aren't judged, or among the answers about a change.
+        let failed = self.answers.iter().filter(|answer| self.rollout.is_none() && answer.has_failed());
+        let doubts = failed
+            .flat_map(|answer| &answer.doubts)
+            .map(|why| format!("not judged: {}", sim::text::harmless(why)));
+        let doubts = Vec::from_iter(std::collections::BTreeSet::from_iter(doubts));
+        [self.notes.clone(), doubts, of_faults.unwrap_or_default(), Vec::from_iter(rules)].concat()
     }
 
     /// The system's name, and its roles with their numbers of nodes.
