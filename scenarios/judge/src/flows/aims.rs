@@ -14,9 +14,10 @@ use std::time::Duration;
 const CALM: Duration = Duration::from_secs(4);
 /// Each consumer of each flow is aimed at for this time, in turn.
 const TURN: Duration = Duration::from_secs(2);
-/// If no step has triggered a fault for so many rounds of turns, the remaining ones never begin.
+/// If no step has triggered a fault for so many rounds of turns and so many deliveries, the remaining ones never begin.
 const ROUNDS_MAX: u32 = 8;
-/// Before these, a group may need this time to notice that a member is gone.
+const DELIVERIES_MAX: u32 = 20;
+/// With fewer deliveries, they get this much longer. A group may need it to notice that a member is gone.
 const RECOVERY: Duration = Duration::from_secs(45);
 
 #[derive(Default)]
@@ -38,6 +39,8 @@ pub(super) struct Aims {
     least_end: Duration,
     /// The number of faults that had ended at the last look.
     ended: u64,
+    /// The number of deliveries since then that could have triggered one.
+    deliveries: u32,
 }
 
 impl Aims {
@@ -58,6 +61,7 @@ impl Aims {
             ),
             least_end: now() + CALM,
             ended: 0,
+            deliveries: 0,
         }
     }
 
@@ -66,6 +70,7 @@ impl Aims {
         if fault::are_active() {
             return false;
         } else if std::mem::replace(&mut self.ended, fault::ended()) != self.ended {
+            self.deliveries = 0;
             let waits = self.rng.as_mut().is_some_and(|rng| rng.chance(0.5));
             self.calm_from = now() + if waits { CALM } else { Duration::ZERO };
         }
@@ -74,7 +79,8 @@ impl Aims {
 
     /// Whether no further fault is to come.
     pub(super) fn are_spent(&mut self) -> bool {
-        let patience = RECOVERY + TURN * ROUNDS_MAX * u32::try_from(self.turns.len()).unwrap_or(1);
+        let recovery = if self.deliveries < DELIVERIES_MAX { RECOVERY } else { Duration::ZERO };
+        let patience = recovery + TURN * ROUNDS_MAX * u32::try_from(self.turns.len()).unwrap_or(1);
         let is_given_up = self.is_calm() && now() >= self.calm_from.max(self.last_start) + patience;
         !self.is_led && (fault::ended() >= self.faults && now() >= self.least_end || is_given_up)
     }
@@ -87,7 +93,11 @@ impl Aims {
         let turn = (self.first + now().as_secs() / TURN.as_secs()) % self.turns.len() as u64;
         let (producers, consumer) = &self.turns[usize::try_from(turn).unwrap_or(0)];
         let is_sender = producers.contains(role) || role == consumer;
+        // A consumer's own message is also its write.
+        let mut is_write = || role == consumer && self.rng.as_mut().is_some_and(|rng| rng.chance(0.5));
         let mark = match &heard.what {
+            What::Broker(Event::Sent(_), _) if is_write() => message::WRITTEN,
+            What::Broker(Event::Confirmed { .. }, _) if is_write() => message::COMMITTED,
             What::Broker(Event::Sent(_), _) if is_sender => message::SENT,
             What::Broker(Event::Confirmed { .. }, _) if is_sender => message::CONFIRMED,
             _ if role != consumer => return,
@@ -97,10 +107,11 @@ impl Aims {
             }
             What::Broker(..) | What::Poison(..) | What::Door(_) => return,
             // Otherwise each fault would hit the first write of a message.
-            _ if self.rng.as_mut().is_some_and(|rng| rng.chance(0.5)) => return,
+            _ if !is_write() => return,
             What::Write(_) => message::WRITTEN,
             What::Commit(_) => message::COMMITTED,
         };
+        self.deliveries += u32::from(mark == message::DELIVERED);
         sim::control::on(heard.client, || sim::coverage::reach(mark));
     }
 }

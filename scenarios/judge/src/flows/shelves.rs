@@ -139,6 +139,13 @@ impl Shelves {
 
     pub(super) async fn look(&mut self, follower: &RefCell<Follower>) -> Result<Look, String> {
         self.tidy(&mut follower.borrow_mut().writers);
+        {
+            let (Follower { writers, trail, .. }, wire) =
+                (&mut *follower.borrow_mut(), self.application.wire.borrow());
+            for (table, node) in wire.local.borrow().files.writers() {
+                writers.add(files::ROLE, table, trail.role(node));
+            }
+        }
         let (mut stores, mut unread) = match self.stores.take() {
             Some(stores) => (stores, Vec::new()),
             None => self.application.open_stores().await,

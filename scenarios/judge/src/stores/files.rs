@@ -290,6 +290,11 @@ impl Files {
         self.caveats.get(table).copied().or(is_of_reads.then_some(READS))
     }
 
+    /// Each table, with a node that has written one of its files. A file that stays open shows in no step.
+    pub(crate) fn writers(&self) -> BTreeSet<(&str, NodeIndex)> {
+        self.all.values().map(|file| (file.table.as_str(), file.node)).collect()
+    }
+
     /// Whether programs append to the files of `table`, and none has read one.
     pub(crate) fn is_log(&self, table: &str) -> bool {
         self.appended.get(table) == Some(&false)
