@@ -175,11 +175,11 @@ fn cargo_is_a_command_and_has_hogwash_as_its_runner() {
     let manifest =
         r#"printf '[package]\nname = "shop"\nedition = "2021"\nversion = "1.0.0"\n' >Cargo.toml; cargo -V"#;
     let Some(project) = Project::of("rust", manifest) else { return };
-    let tests = project.tests("-- cargo test");
+    let tests = project.tests("--seeds 40 -- cargo test");
     project.is_flaky(&tests["race"], "race", "src/lib.rs:13:5: assertion");
     assert!(tests["race"]["cause"]["stalls"].to_string().contains("(lib.rs:"), "{tests:?}");
     assert_eq!([&tests["variables"]["verdict"], &tests["orders"]["verdict"]], ["passed", "skipped"]);
-    let line = "XDG_CACHE_HOME=$PWD/../cache CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER='hogwash fuzz --jobs 1 --' cargo test --lib";
+    let line = "XDG_CACHE_HOME=$PWD/../cache CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER='hogwash fuzz --jobs 1 --seeds 40 --' cargo test --lib";
     project.expect(
         &format!("rm -r target/hogwash; {line}"),
         101,
@@ -207,11 +207,11 @@ fn node_names_a_test_by_its_file_and_groups() {
 }
 
 #[test]
-#[ignore = "needs Maven, and its repository"]
+#[ignore = "needs Maven: `.ci/nightly` runs it"]
 fn maven_gives_its_tests_what_surefire_would() {
     needs_programs!();
     let Some(project) = Project::of("java", "mvn --batch-mode test-compile") else { return };
-    let tests = project.tests("--seeds 6 -- mvn test");
+    let tests = project.tests("--seeds 12 -- mvn test");
     project.is_flaky(&tests["shop.ShopTest#race"], "race", "ShopTest.java:23: ");
     assert_eq!(tests["shop.ShopTest#properties"]["verdict"], "passed");
 }

@@ -2,7 +2,6 @@
 #![expect(clippy::disallowed_types, reason = "the search has a time limit")]
 
 use super::trial::{Bench, Held, Trial};
-use super::verdict::Test;
 use crate::shrink::stalls::{Lists, fewest_picks};
 use sim::fault::Inject;
 use sim::fault::stalls::Pick;
@@ -178,9 +177,15 @@ impl Cause {
         Some(Self { kind, seen: seen.clone(), smallest, is_rough: search.is_spent })
     }
 
-    /// The mildest cause among the failures of `test`. A stall that must be long is a slow machine, if a pause does the same.
-    pub(super) fn mildest(bench: Bench<'_>, test: &Test, name: &str, until: Instant) -> Option<Self> {
-        let of = |kind| Self::of(bench, test.failure_with(kind)?, name, until);
+    /// The mildest cause among the failures of the test `name`, which `failure` has by the kind of their seed. A stall that must be
+    /// long is a slow machine, if a pause does the same.
+    pub(super) fn mildest<'a>(
+        bench: Bench<'_>,
+        failure: impl Fn(SeedKind) -> Option<&'a Arc<Trial>>,
+        name: &str,
+        until: Instant,
+    ) -> Option<Self> {
+        let of = |kind| Self::of(bench, failure(kind)?, name, until);
         of(SeedKind::Plain).or_else(|| match of(SeedKind::Stalls) {
             Some(cause) if cause.delay_ns() < MOMENT_NS || cause.is_detected(name) => Some(cause),
             of_stalls => of(SeedKind::Pauses).or(of_stalls),

@@ -335,7 +335,7 @@ impl Search<'_> {
                 .chain([Instant::now() + CAUSE_TIME])
                 .min()?;
             let cause = (explains && test.status() != Status::Broken)
-                .then(|| Cause::mildest(*bench, test, name, until))
+                .then(|| Cause::mildest(*bench, |kind| test.failure_with(kind), name, until))
                 .flatten();
             let smallest = cause.as_ref().map(|cause| &cause.smallest).or(test.failure())?.clone();
             Some((cause, bench.run(smallest.plan.clone(), Some(store)), smallest))
