@@ -78,7 +78,9 @@ pub fn compare(
     let tracer = Tracer { stack, law: &broken.invariant, budget, pace };
     let mut found = Comparison { v: VERSION, invariant: broken.invariant.clone(), ..Comparison::default() };
     let failing = tracer.failing(plan, &shrunk.report.digest, &mut found.gaps)?;
-    let edits = steps::last(plan, &failing.events, broken.at_ns, STEPS_MOST);
+    // A later step can make an earlier answer wrong, so each that shrinking has had to keep counts.
+    let until_ns = if shrunk.complete { plan.duration_ns.max(broken.at_ns) } else { broken.at_ns };
+    let edits = steps::last(plan, &failing.events, until_ns, STEPS_MOST);
     let mut twins = Vec::new();
     for edit in &edits {
         let twin = tracer.twin(&edit.without(plan), &failing);

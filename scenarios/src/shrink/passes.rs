@@ -19,6 +19,8 @@ const SECOND: u64 = 1_000 * MILLISECOND;
 
 /// Longer lists aren't tried item by item, since that takes too many runs.
 const PARTS_MAX: usize = 16;
+/// The same for a law about data, whose plans need no control runs.
+const PARTS_OF_DATA_MAX: usize = 32;
 
 /// A share of fewer requests than this is an accident of one of them.
 const SHARE_OF_MIN: usize = 10;
@@ -153,11 +155,12 @@ impl Shrinking<'_, '_> {
         if items.is_empty() || none.is_some_and(|plan| self.take(what, vec![plan])) {
             return;
         }
+        let parts_max = if self.tester.takes_any_shape() { PARTS_OF_DATA_MAX } else { PARTS_MAX };
         let mut size = items.len().div_ceil(2);
         while items.len() >= 2 {
             self.sweep(what, &mut items, size, &build);
             let finer = (size / 2).max(1);
-            if size == 1 || items.len().div_ceil(finer) > PARTS_MAX {
+            if size == 1 || items.len().div_ceil(finer) > parts_max {
                 return;
             }
             size = finer;

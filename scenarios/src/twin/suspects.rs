@@ -163,6 +163,7 @@ pub(super) fn calls(plan: &Plan, failing: &Traced, decisive: Option<&Step>, show
         latest().filter(is_hit).filter(|stack| stack.synced.as_ref().is_some_and(|file| files.insert(file)));
     let is_last =
         |stack: &&Stack| stack.synced.is_none() && (stack.at_ns..stack.at_ns + ANSWER_NS).contains(&shown_ns);
+    let answer = latest().find(is_last).filter(|_| decisive.is_none_or(|step| step.at_ns <= shown_ns));
     let call = |stack: &Stack| {
         let words = |frame: &sim::fault::stalls::Frame| {
             let mut frame = frame.clone();
@@ -177,5 +178,5 @@ pub(super) fn calls(plan: &Plan, failing: &Traced, decisive: Option<&Step>, show
             stack: frames.iter().map(words).collect(),
         }
     };
-    syncs.take(SYNCS_MOST).chain(latest().find(is_last)).map(call).collect()
+    syncs.take(SYNCS_MOST).chain(answer).map(call).collect()
 }
