@@ -1,4 +1,5 @@
 //! `hogwash export`: a folder with which a maintainer sees a failure in real processes, without hogwash.
+#![expect(clippy::disallowed_methods, reason = "an export is on the machine's disk")]
 
 mod report;
 mod script;
