@@ -27,9 +27,10 @@ use std::sync::{Arc, Mutex};
 use talks::Talks;
 
 const SCRIPT: &str = "reproduce.py";
-/// The exit code of the script if the servers have failed, and if they haven't.
+/// The exit code of the script if the servers have failed, if they haven't, and if it can't tell.
 const FAILED: i32 = 1;
 const PASSED: i32 = 0;
+const UNTOLD: i32 = 4;
 
 /// A server at the moment from which the script goes on.
 struct Server {
@@ -139,7 +140,7 @@ fn repeat(program: &Program, run: &PastRun, from_ns: u64) -> Result<(Vec<Server>
     Ok((servers, std::mem::take(&mut *lock(&talks))))
 }
 
-/// Runs the script once. Returns whether the real servers fail too.
+/// Runs the script once. Returns whether it has seen the real servers fail too.
 fn attempt(program: &Program, run: &PastRun, folder: &Path) -> Result<bool> {
     let mut command = std::process::Command::new("python3");
     command.arg(folder.join(SCRIPT)).env("PATH", sim::host::of_plan(&run.plan, sim::host::path));
@@ -148,7 +149,7 @@ fn attempt(program: &Program, run: &PastRun, folder: &Path) -> Result<bool> {
     }
     match command.status().context("`python3` cannot be started")?.code() {
         Some(FAILED) => Ok(true),
-        Some(PASSED) => Ok(false),
+        Some(PASSED | UNTOLD) => Ok(false),
         _ => bail!("the export is written, but its script can't run on this host"),
     }
 }

@@ -46,7 +46,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     let selection = select(program, arguments, suites.as_ref())?;
     #[cfg(not(hogwash_lean))]
     let selection = super::survive::begin_with(program, arguments, selection)?;
-    let shrink_for = causes::time(arguments.shrink_for)?;
+    let shrink_for = causes::time(arguments)?;
     let started = started(arguments, &selection)?;
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;
     show_software(program, &batch)?;
@@ -98,9 +98,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         sweeps: &sweeps,
     };
     let finished = finish(program, &summary, &how)?;
-    if arguments.sweep {
-        causes::trace(program, &summary.failures, shrink_for)?;
-    }
+    causes::trace(program, &summary.failures, shrink_for)?;
     suites.iter().try_for_each(|suites| suites.explain(&summary))?;
     if let Some(url) = &arguments.publish {
         let files = remote::publish(&program.common.store, url)?;

@@ -180,7 +180,7 @@ pub struct ExportArgs {
     /// Take the nodes' files at this simulated time [default: before the decisive step, or else before the first request]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     pub from: Option<u64>,
-    /// Run the script once; the exit code is 4 if the real servers don't fail
+    /// Run the script once; the exit code is 4 unless it sees the real servers fail
     #[arg(long = "try")]
     pub is_tried: bool,
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Starts real servers on the folders in nodes/, makes the steps of steps.json, and says whether the failure shows.
 
-It exits with 1 if the failure shows, with 0 if it doesn't, and with 2 if it can't run. See README.md.
+It exits with 1 if the failure shows, with 0 if it doesn't, with 2 if it can't run, and with 4 if it can't tell.
 """
 
 from __future__ import annotations
@@ -257,8 +257,11 @@ def reproduce() -> int:
         for server in servers.values():
             server.send("KILL")
     shown = signs_shown(servers, connections)
-    print("\n  ".join(["FAILS with real processes too:", *shown]) if shown else "The failure didn't show with real processes.")
     print(f"Logs and answers are in {RUN}")
+    if not any(SCRIPT["signs"].values()):
+        print("This script knows no sign of the failure, so read those.")
+        return 4
+    print("\n  ".join(["FAILS with real processes too:", *shown]) if shown else "The failure didn't show.")
     return 1 if shown else 0
 
 

@@ -1,6 +1,7 @@
 //! Leads from each failure of a sweep to its cause, once the results are written: shrinks it, and compares it with its twins.
 
 use super::failures::write_page;
+use crate::cli::FuzzArgs;
 use crate::commands::shrink::{WORK, needs};
 use crate::interrupt;
 use crate::program::Program;
@@ -37,8 +38,9 @@ impl Cause {
     }
 }
 
-/// The time for each failure: that of the flag, or else of the variable.
-pub(super) fn time(given_ns: Option<u64>) -> Result<Duration> {
+/// The time for each failure: that of the flag, or else of the variable. Only a sweep has any.
+pub(super) fn time(arguments: &FuzzArgs) -> Result<Duration> {
+    let given_ns = if arguments.sweep { arguments.shrink_for } else { Some(0) };
     let of_variable = || {
         let Ok(text) = std::env::var(VARIABLE) else { return Ok(USUAL_NS) };
         crate::cli::duration(&text).map_err(|why| anyhow!("{VARIABLE}: {why}"))
@@ -48,6 +50,9 @@ pub(super) fn time(given_ns: Option<u64>) -> Result<Duration> {
 
 /// Spends up to `each` on each of `failures`.
 pub(super) fn trace(program: &Program, failures: &[Failure], each: Duration) -> Result<()> {
+    if each.is_zero() || failures.is_empty() {
+        return Ok(());
+    }
     let stop = interrupt::flag("no further failure is shrunk")?;
     stop.store(interrupt::has_come(), Ordering::Relaxed);
     // A sweep's last line of JSON is its result.
@@ -55,11 +60,7 @@ pub(super) fn trace(program: &Program, failures: &[Failure], each: Duration) -> 
         if program.json() { eprintln!("{}", harmless(&line)) } else { println!("{}", harmless(&line)) }
     };
     let (latest, mut causes) = (program.store().find("latest"), Vec::<Cause>::new());
-    for failure in failures
-        .iter()
-        .take(super::PAGES_MOST)
-        .take_while(|_| !each.is_zero() && !stop.load(Ordering::Relaxed))
-    {
+    for failure in failures.iter().take(super::PAGES_MOST).take_while(|_| !stop.load(Ordering::Relaxed)) {
         let Some((broken, _)) = failure.broken.first() else { continue };
         let (shrunk, comparison) = match follow(program, failure, each, &stop) {
             Ok(Some(found)) => found,
