@@ -24,7 +24,8 @@ const CLUSTER_LEAST: u64 = 3;
 /// Such a system. Its list has the roles that faults hit.
 pub(super) struct Driven {
     is_harness: bool,
-    servers: Vec<String>,
+    /// Each with the faults that spare it.
+    servers: Vec<(String, String)>,
     /// The number of their nodes.
     nodes: u64,
 }
@@ -51,31 +52,32 @@ fn imply(keys: &mut Keys, key: &str, value: String) {
 }
 
 /// Finds out whether `project` is such a system, and completes its keys.
-pub(super) fn arrange(project: &mut Project, arguments: &Selection) -> Result<()> {
+pub(super) fn arranged(mut project: Project, arguments: &Selection) -> Result<Project> {
     let is_open = arguments.tests_cluster && given(&project.workload, "target").is_none();
     let client = match given(&project.workload, "client") {
-        _ if project.cluster.is_some() => return Ok(()),
+        _ if project.cluster.is_some() => return Ok(project),
         Some(client) => Workload::named(client),
         None if given(&project.workload, "adapter").is_some() => Some(&Workload::ADAPTER),
         None => (is_open && project.services.iter().any(shows_harness)).then_some(&Workload::HARNESS),
     };
     match client {
-        Some(client) if *client == Workload::ADAPTER => arrange_adapter(project)?,
-        Some(client) if *client == Workload::HARNESS => arrange_harness(project)?,
-        _ => return Ok(()),
+        Some(client) if *client == Workload::ADAPTER => arrange_adapter(&mut project)?,
+        Some(client) if *client == Workload::HARNESS => arrange_harness(&mut project)?,
+        _ => return Ok(project),
     }
     let is_server = |service: &&Service| {
         !is_job(service, &project.services)
             && matches!(given(&service.deployment.own, KIND), None | Some("server" | "auto"))
     };
     let servers = Vec::from_iter(project.services.iter().filter(is_server));
+    let exempt = |service: &Service| given(&service.deployment.own, EXEMPT).unwrap_or_default().to_owned();
     project.driven = Some(Driven {
         is_harness: client == Some(&Workload::HARNESS),
         nodes: servers.iter().map(|service| service.deployment.replicas).sum(),
-        servers: servers.into_iter().map(Service::role).collect(),
+        servers: servers.into_iter().map(|service| (service.role(), exempt(service))).collect(),
     });
     project.notes.retain(|note| note != select::ONLY_STORES);
-    Ok(())
+    Ok(project)
 }
 
 fn is_job(service: &Service, all: &[Service]) -> bool {
@@ -178,6 +180,8 @@ fn shows_harness(service: &Service) -> bool {
         let text = String::from_utf8_lossy(bytes);
         SETUP_SIGNS.iter().any(|signs| signs.iter().all(|sign| text.contains(sign)))
     };
+    #[expect(clippy::disallowed_methods, reason = "a project's programs are the host's files")]
+    let read = |file: PathBuf| std::fs::read(file);
     let words = service.whole_command();
     let in_path = |word: &str| service.pin.as_ref().and_then(|pin| pin.image.program(word));
     let file = |word: &str| -> Option<PathBuf> { service.find(word).or_else(|| in_path(word)) };
@@ -186,7 +190,7 @@ fn shows_harness(service: &Service) -> bool {
         || given(&service.deployment.own, EXEMPT).is_some()
         || has_signs(words.join(" ").as_bytes())
         || service.known().is_none()
-            && files.any(|file| file.is_file() && std::fs::read(file).is_ok_and(|bytes| has_signs(&bytes)))
+            && files.any(|file| file.is_file() && read(file).is_ok_and(|bytes| has_signs(&bytes)))
 }
 
 impl Driven {
@@ -199,9 +203,12 @@ impl Driven {
 
     /// Its faults. They begin when the system works, and those of a harness wait for its commands.
     pub(super) fn faults(&self) -> String {
-        let roles = self.servers.join(", ");
-        let (one, all) =
-            (format!("{{ role = \"{roles}\", count = 1 }}"), format!("{{ role = \"{roles}\" }}"));
+        let open_to = |kind: &str| {
+            let open = self.servers.iter().filter(|(_, exempt)| !exempt.contains(kind));
+            let roles = Vec::from_iter(open.map(|(role, _)| role.as_str())).join(", ");
+            (format!("{{ role = \"{roles}\", count = 1 }}"), format!("{{ role = \"{roles}\" }}"))
+        };
+        let [(one, all), (paused, _), (apart, others)] = ["kill", "pause", "network"].map(open_to);
         let after = |nth: u32| match self.is_harness {
             true if nth > 1 => format!("{{ fact = \"command\", nth = {nth}, delay = \"1ms..30ms\" }}"),
             true => "{ fact = \"drive\", delay = \"100ms..6s\" }".to_owned(),
@@ -209,7 +216,7 @@ impl Driven {
         };
         let mut faults = vec![
             ("crash", "times = \"1..2\"", 1, "100ms..5s", format!("crash = {one}")),
-            ("pause", "chance = 0.3", 1, "1s..8s", format!("pause = {one}")),
+            ("pause", "chance = 0.3", 1, "1s..8s", format!("pause = {paused}")),
             ("power-loss", "chance = 0.3", 1, "1s..5s", format!("power-loss = {one}")),
             ("shared-power-loss", "chance = 0.3", 1, "1s..3s", format!("power-loss = {all}")),
         ];
@@ -219,15 +226,17 @@ impl Driven {
                 "chance = 0.7",
                 1,
                 "2s..10s",
-                format!("cut = {{ from = {one}, to = {all}, both-ways = true }}"),
+                format!("cut = {{ from = {apart}, to = {others}, both-ways = true }}"),
             ));
         }
         if self.is_harness {
             faults.push(("crash-in-a-command", "chance = 0.5", 8, "100ms..2s", format!("crash = {one}")));
-            faults.push(("pause-in-a-command", "chance = 0.5", 16, "1s..3s", format!("pause = {one}")));
+            faults.push(("pause-in-a-command", "chance = 0.5", 16, "1s..3s", format!("pause = {paused}")));
         }
         let mut text = String::new();
-        for (name, how_often, nth, length, inject) in faults.into_iter().filter(|_| self.nodes > 0) {
+        for (name, how_often, nth, length, inject) in
+            faults.into_iter().filter(|(.., inject)| !inject.contains(r#""""#))
+        {
             let after = after(nth);
             let _ = write!(
                 text,

@@ -125,7 +125,7 @@ fn follow(
     let options = ShrinkOptions {
         fingerprint: Some(broken.invariant.clone()),
         jobs: program.jobs(None),
-        time_limit: Some(time * 2 / 3),
+        time_limit: Some(time * 3 / 5),
         work_max: WORK,
         store: Some(program.store().keeping_plans()),
         budget: program.budget(),
@@ -133,7 +133,7 @@ fn follow(
     };
     let shrunk = shrink::shrink(&recorded.plan, &program.stack, &options, &|_| (), stop)?;
     let compared =
-        scenarios::twin::compare(&shrunk, &program.stack, (program.budget(), Some(time / 3)), stop);
+        scenarios::twin::compare(&shrunk, &program.stack, (program.budget(), Some(time * 2 / 5)), stop);
     let Some((comparison, run)) = compared.zip(shrunk.report.stored.clone()) else { return Ok(None) };
     run.keep_comparison(&comparison)?;
     write_page(program, &run.folder, true)?;
