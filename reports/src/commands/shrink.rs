@@ -41,7 +41,9 @@ pub(crate) fn shrink(program: &Program, arguments: &ShrinkArgs) -> Result<Exit> 
         fingerprint: arguments.fingerprint.clone(),
         without_variant: variant.as_ref().map(|variant| variant.base.clone()),
         jobs: program.jobs(arguments.jobs),
-        time_limit: limit.map(|limit| limit * 3 / 4),
+        // Twins take longer than the rest of an explanation.
+        time_limit: limit
+            .map(|limit| if recorded.plan.is_programs() { limit * 3 / 5 } else { limit * 3 / 4 }),
         work_max: limit.map_or(WORK, |_| u64::MAX),
         store: Some(program.store().optional()),
         budget: program.budget(),

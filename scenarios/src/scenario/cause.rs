@@ -155,7 +155,9 @@ fn sequence(table: &Section<'_>, then: Option<Cause>, stack: &dyn Stack, worlds:
 /// Whether a built-in client has an operation called `word`. It reaches a mark of that name.
 fn is_operation(word: &str, stack: &dyn Stack) -> bool {
     let of = |workload: &Workload| {
-        stack.choices(&[("workload.client".to_owned(), workload.name.to_owned())].into())
+        let mut settings = std::collections::BTreeMap::new();
+        workload.choose(&mut settings);
+        stack.choices(&settings)
     };
     Workload::all().flat_map(of).any(|choice| {
         matches!(choice, Choice::SomeOf { setting, words } if setting == "workload.operations" && words.iter().any(|own| own == word))
