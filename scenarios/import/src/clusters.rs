@@ -225,6 +225,7 @@ pub(super) fn arrange(mut project: Project, arguments: &Selection) -> Result<Pro
         ));
         return Ok(project);
     }
+    project.notes.extend(crate::pipeline::note(&project, arguments));
     let Some(chosen) = choose(&project, &groups, arguments.tests_cluster) else { return Ok(project) };
     let group = groups.remove(chosen);
     check_secrets([&group].into_iter().chain(&groups), &project.services)?;

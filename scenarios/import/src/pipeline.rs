@@ -164,6 +164,15 @@ impl Pipeline {
     }
 }
 
+/// What a command says of a pipeline whose messages it doesn't follow.
+pub(super) fn note(project: &Project, arguments: &Selection) -> Option<String> {
+    let pipeline = Pipeline::of(project, &Selection { follows_messages: true, ..arguments.clone() })?;
+    Some(format!(
+        "this command doesn't judge the messages that {} send or consume: `hogwash fuzz` follows them",
+        pipeline.programs.join(", ")
+    ))
+}
+
 fn all_of(roles: &[String]) -> String {
     format!("{{ role = \"{}\" }}", roles.join(", "))
 }

@@ -35,6 +35,8 @@ pub(super) struct Lesson {
 
 /// Why a topic has no flow.
 enum Gap {
+    /// Too few messages have passed to look for effects.
+    Rare(String),
     /// No effect shows.
     Traceless(String),
     /// Only some messages have one.
@@ -83,7 +85,16 @@ impl Lesson {
                     lesson.is_ripe &= !is_early;
                     lesson.others.push((name, why));
                 }
-                (Gap::Traceless(why) | Gap::Uneven(why), _) => {
+                (Gap::Rare(_), Some(_))
+                    if topic.channel == Channel::Broadcast || lesson.precedes(trail, &name) =>
+                {
+                    lesson.is_ripe &= !is_early;
+                    lesson.others.push((
+                        name,
+                        "a consumer sends a few messages there, as it starts or as a broadcast",
+                    ));
+                }
+                (Gap::Rare(why) | Gap::Traceless(why) | Gap::Uneven(why), _) => {
                     lesson.is_ripe = false;
                     lesson.unfollowed.push((name, why));
                 }
@@ -110,6 +121,14 @@ impl Lesson {
                 .any(|flow| consumers.is_subset(&flow.producers))
                 .then_some("it carries answers to a producer, which stores nothing of them"),
         }
+    }
+
+    /// Whether all messages of `topic` were sent before a flow's first one could have led to them.
+    fn precedes(&self, trail: &Trail, topic: &str) -> bool {
+        let first_ns =
+            self.flows.iter().filter_map(|flow| trail.topics[&*flow.topic].first_delivery_ns).min();
+        let last = trail.messages.iter().rfind(|one| *one.topic == *topic);
+        last.zip(first_ns).is_some_and(|(last, first_ns)| last.sent_ns < first_ns)
     }
 
     /// Whether it is complete, and the same as the `earlier` one.
@@ -219,7 +238,7 @@ impl<'a> Evidence<'a> {
         if self.topic.consumers.is_empty() {
             return Err(Gap::Traceless("no program consumes its messages: add its consumer".to_owned()));
         } else if self.sample.len() < SAMPLE_LEAST {
-            return Err(Gap::Traceless(format!(
+            return Err(Gap::Rare(format!(
                 "fewer than {SAMPLE_LEAST} of its messages passed before the faults: let its producer send more often"
             )));
         }

@@ -14,6 +14,7 @@ use sim::stack::Deployment;
 use sim::time::{sleep, timeout};
 use sim::{control, fault};
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -154,20 +155,18 @@ fn renamed(content: &Content, id: &str, number: usize) -> Content {
 
 /// Waits until the consumers have got past all messages so far. Otherwise poison would be blamed for what the faults have done.
 async fn has_caught_up(follower: &RefCell<Follower>, flows: &[Flow]) -> bool {
+    let settled = BTreeSet::from_iter(
+        follower.borrow().trail.messages.iter().filter(|one| one.is_finished).map(|one| one.topic.clone()),
+    );
+    let is_waiting = |one: &Message| {
+        one.is_waiting(settled.contains(&one.topic))
+            && flows.iter().any(|flow| *flow.topic == *one.topic && one.sent_ns >= flow.from_ns)
+    };
     let (mut waiting, end) = (0..follower.borrow().trail.messages.len(), now() + CATCHING_UP);
     loop {
-        {
-            let trail = &follower.borrow().trail;
-            let is_owed = |one: &Message| {
-                flows.iter().any(|flow| *flow.topic == *one.topic && one.sent_ns >= flow.from_ns)
-            };
-            let Some(first) =
-                waiting.find(|index| trail.messages[*index].is_waiting() && is_owed(&trail.messages[*index]))
-            else {
-                return true;
-            };
-            waiting.start = first;
-        }
+        let first = waiting.find(|index| is_waiting(&follower.borrow().trail.messages[*index]));
+        let Some(first) = first else { return true };
+        waiting.start = first;
         if now() >= end || fault::are_over() {
             return false;
         }

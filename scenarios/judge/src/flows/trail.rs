@@ -31,6 +31,7 @@ pub(super) struct Topic {
     pub(super) brokers: BTreeSet<String>,
     /// By role, when the first message that it got was sent.
     pub(super) consumers: BTreeMap<String, u64>,
+    pub(super) first_delivery_ns: Option<u64>,
     /// Whether its broker waits for acknowledgements.
     pub(super) is_acknowledged: bool,
     names: Names,
@@ -130,9 +131,9 @@ impl Message {
         self.faults == (sim::fault::ended(), false) && !sim::fault::are_active()
     }
 
-    /// Whether the broker has had it, and no consumer has written or settled it.
-    pub(super) fn is_waiting(&self) -> bool {
-        self.is_kept() && !(self.is_finished || self.is_written || self.is_poison)
+    /// Whether the broker has had it, and no consumer is done with it. A write shows that only if its consumers never `settle` any.
+    pub(super) fn is_waiting(&self, settle: bool) -> bool {
+        self.is_kept() && !(self.is_finished || self.is_poison || self.is_written && !settle)
     }
 
     /// Whether the broker has had it, as far as can be seen.
@@ -380,6 +381,7 @@ impl Trail {
         }
         if let Some(topic) = self.topics.get_mut(&message.topic) {
             topic.consumers.entry(role.clone()).or_insert(message.sent_ns);
+            topic.first_delivery_ns.get_or_insert(heard.at_ns);
             topic.is_acknowledged |= delivered.needs_acknowledgement;
         }
         if delivered.needs_acknowledgement {
@@ -465,8 +467,17 @@ impl Topic {
             Destination::List(_) => Channel::List,
             Destination::Subject(_) | Destination::Channel(_) => Channel::Broadcast,
         };
-        let (producers, brokers, consumers, is_acknowledged, names) = Default::default();
-        Self { channel, producers, brokers, consumers, is_acknowledged, names, first: (sent.clone(), broker) }
+        let (producers, brokers, consumers, is_acknowledged, names, first_delivery_ns) = Default::default();
+        Self {
+            channel,
+            producers,
+            brokers,
+            consumers,
+            is_acknowledged,
+            names,
+            first_delivery_ns,
+            first: (sent.clone(), broker),
+        }
     }
 }
 
