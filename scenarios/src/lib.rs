@@ -99,6 +99,8 @@ pub mod incident;
 pub mod kinds;
 pub mod library;
 mod limits;
+#[doc(hidden)]
+pub mod log_line;
 #[cfg(not(live))]
 pub mod minority;
 pub mod partitions;

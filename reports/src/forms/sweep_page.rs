@@ -2,7 +2,6 @@
 
 use super::batch::{Batch, Failure, target};
 use super::swept::{activity, numbers};
-use crate::run::logs::message;
 use render::markup::{Markup, STYLE};
 use scenarios::fuzz::sweep::Swept;
 use scenarios::fuzz::{Exercised, Run, RunResult};
@@ -160,7 +159,7 @@ fn exercised(body: &mut Markup, target: &str, exercised: &Exercised, replay: &dy
                     row.leaf("td", &[], rare.runs);
                     row.leaf("td", &[], &rare.role);
                     row.element("td", &[], |cell| {
-                        cell.leaf("p", &[], message(&rare.line));
+                        cell.leaf("p", &[], &rare.line);
                         cell.leaf("code", &[("class", &"quiet")], replay(&rare.first));
                     });
                 });

@@ -1,7 +1,6 @@
 //! What a sweep covered, in words.
 
 use super::batch::target;
-use crate::run::logs::message;
 use crate::run::words::brief;
 use scenarios::fuzz::sweep::{Avoided, Count, Family, Find, Notice, State, Swept};
 use scenarios::fuzz::{Exercised, Occurred, Run};
@@ -120,7 +119,7 @@ pub(crate) fn exercised(target: &str, exercised: &Exercised, replay: impl Fn(&Ru
             .push(format!("  never logged: {}", Vec::from_iter(unseen.into_iter().map(activity)).join(", ")));
     }
     for rare in exercised.rare_lines.iter().take(RARE_SHOWN) {
-        let (runs, line) = (counted(rare.runs, "run"), brief(&message(&rare.line)));
+        let (runs, line) = (counted(rare.runs, "run"), brief(&rare.line));
         lines.push(harmless(&format!("  only in {runs}: {}: {line}", rare.role)));
         lines.push(format!("    {}", replay(&rare.first)));
     }

@@ -4,16 +4,13 @@
 use super::happened::Happened;
 use invariants::logs::{Repeated, Severity, without_colours};
 use invariants::outage::Outage;
+use scenarios::log_line::{is_warning, message, words};
 use scenarios::store::Broken;
 use sim::history::{Fact, NodeIndex};
 use sim::plan::Plan;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The levels of lines, as the usual loggers write them. The first four are warnings.
-const LEVELS: [&str; 9] = ["warn", "warning", "wrn", "w", "info", "error", "fatal", "debug", "trace"];
-/// A time or a level is among this many first words of a line.
-const HEAD_WORDS: usize = 8;
 /// Servers may report damage this long after it first shows.
 const LATER_NS: u64 = 10_000_000_000;
 /// Messages that begin with this many equal words say the same, such as of two partitions.
@@ -119,39 +116,9 @@ pub(crate) fn rare(
     [first, further].concat()
 }
 
-fn words(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|sign: char| !sign.is_alphanumeric()).filter(|word| !word.is_empty())
-}
-
 /// Whether `text` has the name of this `node`, and not only a longer one.
 fn names(text: &str, node: &str) -> bool {
     text.split(|sign: char| !sign.is_alphanumeric() && !"-_".contains(sign)).any(|word| word == node)
-}
-
-fn is_among(levels: &[&str], word: &str) -> bool {
-    levels.iter().any(|level| word.eq_ignore_ascii_case(level))
-}
-
-fn is_warning(line: &str) -> bool {
-    without_colours(line).split_whitespace().take(HEAD_WORDS).any(|word| {
-        let mut own = word.split(',').take(2).flat_map(|field| words(field).last());
-        own.any(|word| is_among(&LEVELS[..4], word))
-    })
-}
-
-/// `line` without its time, process, thread and logger, which would fill a terminal's line.
-pub(crate) fn message(line: &str) -> String {
-    let all = Vec::from_iter(line.split_whitespace());
-    let is_time = |word: &&str| word.matches(':').count() >= 2 && word.matches(char::is_numeric).count() >= 6;
-    let start = all.iter().take(HEAD_WORDS).position(is_time).map_or(0, |time| time + 1);
-    let is_stamp = all[..start].iter().all(|word| word.len() <= 4 || word.contains(char::is_numeric));
-    let all = &all[if is_stamp && start < all.len() { start } else { 0 }..];
-    // Java's loggers: `[thread] LEVEL logger - [context] message`.
-    let head = all.iter().take(HEAD_WORDS).position(|word| *word == "-").unwrap_or(0);
-    let Some(level) = all[..head].iter().find(|word| is_among(&LEVELS, word)) else { return all.join(" ") };
-    let text = all[head + 1..].join(" ");
-    let context = text.strip_prefix('[').and_then(|rest| rest.split_once("] "));
-    format!("{level} {}", context.map_or(text.as_str(), |(_, rest)| rest))
 }
 
 #[cfg(test)]
@@ -162,23 +129,5 @@ mod tests {
     fn a_node_is_named_only_by_its_whole_name() {
         let text = "db-10 doesn't say what it holds: `db-2`: refused";
         assert_eq!(["db-10", "db-2", "db-1", "db"].map(|node| names(text, node)), [true, true, false, false]);
-    }
-
-    #[test]
-    fn a_line_is_quoted_without_its_head() {
-        for (line, quoted, is_warned) in [
-            (
-                "[100] 2026/01/01 00:00:14.100154 [WRN] Stream create failed",
-                "[WRN] Stream create failed",
-                true,
-            ),
-            ("[t-1] WARN a.b.Log - [Log partition=a-0] Truncating to 3", "WARN Truncating to 3", true),
-            ("100:M 01 Jan 2026 00:00:06.999 * Ready - now", "* Ready - now", false),
-            ("ts=1 level=warn msg=slow", "ts=1 level=warn msg=slow", true),
-            ("the lease ended at 00:00:07 today", "the lease ended at 00:00:07 today", false),
-        ] {
-            assert_eq!((message(line).as_str(), is_warning(line)), (quoted, is_warned));
-        }
-        assert!(is_warning(r#"{"level":"warn","ts":"2026-01-01T00:00:00Z","msg":"slow"}"#));
     }
 }

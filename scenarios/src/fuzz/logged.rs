@@ -1,7 +1,8 @@
 //! What the servers of a sweep have done, going by their logs: faults alone don't say whether a snapshot was ever taken.
 
 use super::Run;
-use invariants::logs::{Lines, Severity};
+use crate::log_line::{message, words};
+use invariants::logs::{Lines, Severity, without_colours};
 use serde::{Deserialize, Serialize};
 use sim::description::{Activity, Phase, System};
 use sim::history::{Event, Fact, NodeIndex, Observer};
@@ -16,6 +17,8 @@ const RARE_MOST: u64 = 3;
 const PATTERNS_MOST: usize = 20_000;
 /// The most rare lines of a scenario that are reported.
 const REPORTED_MOST: usize = 30;
+/// Messages that begin with this many equal words say the same.
+const SAME_WORDS: usize = 8;
 /// The most characters of a line that are kept.
 const LINE_MOST: usize = 300;
 
@@ -40,7 +43,7 @@ pub struct Occurred {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct RareLine {
-    /// The role that logs it.
+    /// The role that logs it in the first of these runs.
     pub role: String,
     /// The line, as in the first of these runs.
     pub line: String,
@@ -68,7 +71,7 @@ pub(super) struct Logged {
     lines: Vec<Line>,
 }
 
-/// The first of a role's lines that differ only in numbers.
+/// One of the lines that say the same, without its time and logger. Replicas may have a role each, so the role doesn't count.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 struct Line {
     role: String,
@@ -88,8 +91,8 @@ impl Logged {
 pub(super) struct Logs {
     runs: u64,
     activities: Vec<Occurred>,
-    /// By role and pattern: whether it is an error, and the batch index of its first run.
-    lines: BTreeMap<(String, String), (bool, u64, RareLine)>,
+    /// By pattern: whether it is an error, and the batch index of its first run.
+    lines: BTreeMap<String, (bool, u64, RareLine)>,
 }
 
 impl Logs {
@@ -106,7 +109,6 @@ impl Logs {
             all.faults_inside = all.faults_inside.zip(more.faults_inside).map(|(all, more)| all + more);
         }
         for Line { role, pattern, text, is_error } in &logged.lines {
-            let key = (role.clone(), pattern.clone());
             let own = |runs| {
                 (
                     *is_error,
@@ -115,10 +117,10 @@ impl Logs {
                 )
             };
             let has_room = self.lines.len() < PATTERNS_MOST;
-            match self.lines.get_mut(&key) {
+            match self.lines.get_mut(pattern) {
                 Some(known) if batch_index < known.1 => *known = own(known.2.runs + 1),
                 Some((_, _, known)) => known.runs += 1,
-                None if has_room => drop(self.lines.insert(key, own(1))),
+                None if has_room => drop(self.lines.insert(pattern.clone(), own(1))),
                 None => {}
             }
         }
@@ -126,10 +128,8 @@ impl Logs {
 
     /// Removes from a run that was added the lines that earlier runs have shown to be common, to keep the journal small.
     pub(super) fn trim(&self, logged: &mut Logged) {
-        logged.lines.retain(|Line { role, pattern, .. }| {
-            self.lines
-                .get(&(role.clone(), pattern.clone()))
-                .is_some_and(|(_, _, line)| line.runs <= RARE_MOST + 1)
+        logged.lines.retain(|line| {
+            self.lines.get(&line.pattern).is_some_and(|(_, _, known)| known.runs <= RARE_MOST + 1)
         });
     }
 
@@ -213,13 +213,19 @@ impl LogsObserver {
     pub(super) fn logged(&self, plan: &Plan) -> Logged {
         let (watched, lines) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let occurred = |one: &Watched| Occurred { runs: one.occurred.times.min(1), ..one.occurred.clone() };
-        let lines = lines.ranked(&plan.nodes, |_, _| true).into_iter().map(|one| Line {
-            text: one.line.chars().take(LINE_MOST).collect(),
-            is_error: one.severity == Severity::Error,
-            role: one.role,
-            pattern: one.pattern,
+        let lines = lines.ranked(&plan.nodes, |_, _| true).into_iter().map(|one| {
+            let text = message(&without_colours(&one.line));
+            let plain = words(&text).filter(|word| !word.contains(char::is_numeric));
+            Line {
+                pattern: Vec::from_iter(plain.take(SAME_WORDS)).join(" "),
+                text: text.chars().take(LINE_MOST).collect(),
+                is_error: one.severity == Severity::Error,
+                role: one.role,
+            }
         });
-        Logged { activities: watched.iter().map(occurred).collect(), lines: lines.collect() }
+        let mut seen = BTreeSet::new();
+        let lines = lines.filter(|line| seen.insert(line.pattern.clone())).collect();
+        Logged { activities: watched.iter().map(occurred).collect(), lines }
     }
 }
 
