@@ -149,6 +149,6 @@ fn clients_show_a_certificate_and_a_missing_one_is_named() {
             .status
             .success()
     );
-    place.expect("run compose.yaml --set workload.draw=false", 0, &["HELD", "linearizable"]);
+    place.expect("run compose.yaml --set workload.draw=false", 0, &["HELD", "recovers, processes, store"]);
     place.expect("replay latest", 0, &[]);
 }

@@ -137,9 +137,9 @@ impl Rehearsal {
             tell("taking the same steps without the change …");
             course.compare(&self.run(system, old, count, None)?);
         }
-        if course.has_late_harm() {
+        if course.hides_rollout() {
             tell("rolling out without the rollback …");
-            course.place_late_harm(&self.run(system, new, forward, None)?);
+            course.end_rollout(&self.run(system, new, forward, None)?);
         }
         let mut verdict = Verdict::of(&course, &self.members);
         if let Some((count, harm)) = course.first_harm().filter(|_| course.obstacle.is_none()) {

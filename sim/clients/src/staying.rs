@@ -83,7 +83,9 @@ pub(super) fn keys(settings: &Settings) -> BTreeSet<String> {
 /// Runs `users`, and beside them a client for each target during the faults of `plan`.
 pub async fn stay(deployment: &Deployment, plan: &Plan, users: impl Future<Output = ()>) {
     let main = Settings::all(deployment).into_iter().find(|settings| settings.is_spread);
-    let main = main.filter(|_| deployment.setting(settings::STAY) == "true");
+    // The steps of a rollout cut nobody off, and its operator ends the load before the plan's time.
+    let is_rollout = !plan.faults.is_empty() && plan.faults.iter().all(|it| fault::turns::of(it).is_some());
+    let main = main.filter(|_| deployment.setting(settings::STAY) == "true" && !is_rollout);
     KNOWN.with_borrow_mut(|known| {
         known.timed =
             (0..).zip(&plan.faults).filter(|(_, fault)| !is_counted(fault)).map(|(index, _)| index).collect();

@@ -130,7 +130,8 @@ impl Observed {
 
     /// The course of the run that has taken some of `steps`.
     pub(super) fn course(self, steps: &[Step], report: &RunReport) -> Course {
-        let end_ns = self.operated_ns.unwrap_or(report.simulated_ns);
+        // The operator may give up and end at the same moment.
+        let end_ns = self.operated_ns.unwrap_or(report.simulated_ns) + 1;
         let first_ns = self.starts.first().map_or(end_ns, |(_, at_ns)| *at_ns);
         let taken = self.sizes.iter().filter(|(at_ns, _, why)| *at_ns < first_ns && why.is_none());
         let largest = taken.map(|(_, bytes, _)| *bytes).max();
@@ -294,17 +295,26 @@ impl Course {
         }
     }
 
-    /// Whether the final reads after a rollback show the first harm, so that it may come from either direction.
-    pub(super) fn has_late_harm(&self) -> bool {
-        self.harms().next().is_some_and(|(stage, harm)| harm.is_late && matches!(stage.step, Step::Back(_)))
+    /// Whether the first harm comes with the rollback, and the final reads after it can't tell that the rollout was sound.
+    pub(super) fn hides_rollout(&self) -> bool {
+        let is_hiding = |harm: &Harm| harm.is_late || harm.kind == Kind::Blocked || !self.unseen.is_empty();
+        self.harms()
+            .next()
+            .is_some_and(|(stage, harm)| is_hiding(harm) && matches!(stage.step, Step::Back(_)))
     }
 
-    /// Moves that harm to the end of the rollout if a run that stops there, `forward`, shows it too.
-    pub(super) fn place_late_harm(&mut self, forward: &Self) {
+    /// Takes the final reads of the rollout from a run that stops there, `forward`.
+    pub(super) fn end_rollout(&mut self, forward: &Self) {
+        let late = Vec::from_iter(forward.harms().map(|(_, harm)| harm.clone()).filter(|harm| harm.is_late));
         let Some(last) = self.stages.last_mut() else { return };
-        let moved = Vec::from_iter(last.harms.extract_if(.., |harm| !forward.is_free_of(harm)));
+        let is_known = |harm: &Harm| last.known.iter().any(|known| known.kind == harm.kind);
+        let new = Vec::from_iter(late.into_iter().filter(|harm| !is_known(harm)));
+        last.harms.retain(|harm| new.iter().all(|own| own.kind != harm.kind));
+        if !last.harms.is_empty() {
+            self.unseen.clone_from(&forward.unseen);
+        }
         let rolled_out = self.stages.iter_mut().rfind(|stage| !matches!(stage.step, Step::Back(_)));
-        rolled_out.into_iter().for_each(|stage| stage.harms.extend(moved.clone()));
+        rolled_out.into_iter().for_each(|stage| stage.harms.extend(new.clone()));
     }
 
     /// Whether it has taken all its steps without such a `harm`.
