@@ -13,7 +13,7 @@ use crate::run::words::brief;
 use crate::{compose, interrupt};
 use anyhow::{Result, bail, ensure};
 use invariants::outage::{Requests, Window};
-use programs::known_products::Instance;
+use programs::known_products::Durable;
 use review::batch::Batch;
 use review::failing::UNSERVED_MAX;
 use review::file::{Inputs, Safeguards};
@@ -147,7 +147,7 @@ fn offer_syncs(servers: &mut Servers, plan: &Plan, software: &[programs::Softwar
     let (mut title, mut settings) = ("", std::collections::BTreeMap::new());
     for role in &servers.roles {
         let version = software.iter().find(|one| one.role == *role).and_then(|one| one.version.as_deref());
-        let durable = match Instance::of_role(&plan.settings, role).and_then(|own| own.durable(version)) {
+        let durable = match Durable::of(&plan.settings, role, version) {
             Some(Ok(durable)) => durable,
             Some(Err(why)) => return servers.assumptions.push(why),
             None => continue,

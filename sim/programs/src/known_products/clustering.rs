@@ -22,7 +22,7 @@ pub(crate) struct Clustering {
     pub(super) client: fn(&Config) -> Result<Option<Login>, String>,
     /// Whether it is told to sync each message before it confirms it, which by default it doesn't.
     pub(super) syncs: fn(&Config) -> bool,
-    /// The change by which it would, as in [`Instance::durable`].
+    /// The change by which it would, as in [`Durable::of`].
     pub(super) durable: fn(&Config, Option<&str>) -> Cure,
     /// The product's release in the tag of the image with this name, if its vendor counts in another way.
     pub(crate) release: fn(&str, &str) -> Option<String>,

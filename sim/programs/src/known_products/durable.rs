@@ -1,6 +1,7 @@
 //! The settings by which a product confirms only what is on disk.
 
 use super::Instance;
+use std::collections::BTreeMap;
 
 /// A change of a role that makes its product sync before it confirms.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -12,12 +13,19 @@ pub struct Durable {
     pub appended: Vec<(&'static str, String)>,
 }
 
-impl Instance {
-    /// What makes it durable at this `version`, or why hogwash can't apply that; `None` if nothing is known to help.
-    pub fn durable(&self, version: Option<&str>) -> Option<Result<Durable, String>> {
-        let of_flags =
-            |flags: &'static str| Ok(Durable { title: flags, appended: vec![("run", flags.to_owned())] });
-        let own = || (self.product.clustering?.durable)(&self.config, version);
-        self.durable_flags().map(of_flags).or_else(own)
+impl Durable {
+    /// The change of `role` in a plan's `settings`, whose server has this `version`, or why hogwash can't apply it. `None` if
+    /// nothing is known to help.
+    pub fn of(
+        settings: &BTreeMap<String, String>,
+        role: &str,
+        version: Option<&str>,
+    ) -> Option<Result<Self, String>> {
+        let key = |key: &str| settings.get(&format!("{role}.{key}")).map_or("", String::as_str);
+        let instance = Instance::clustered_in_role(key).or_else(|| Instance::of_role(settings, role))?;
+        match instance.durable_flags() {
+            Some(flags) => Some(Ok(Self { title: flags, appended: vec![("run", flags.to_owned())] })),
+            None => (instance.product.clustering?.durable)(&instance.config, version),
+        }
     }
 }
