@@ -4,6 +4,7 @@ mod common;
 mod kind;
 mod kinds;
 pub mod stalls;
+pub mod turns;
 
 pub use crate::fault_effect::{Counted, Effect};
 pub use crate::fault_stall::Stall;
@@ -16,8 +17,8 @@ pub use crate::simulated::faults::{
 };
 pub use crate::trigger::call::{CALLS, CALLS_OF_CONNECTIONS, CALLS_OF_FILES, Call, RARE_CALL};
 pub use crate::trigger::member::{Leaders, Member};
+pub use crate::trigger::message;
 pub use crate::trigger::{After, Cause, LEADER_OF, Load, Sequence, Trigger, WHERE_IT_HAPPENED};
-pub use crate::trigger::{message, turns};
 pub use common::{Chance, Links, On, OnChance, Share};
 pub use kind::{Field, Group, Hits, Kind, Outage, Range, Text};
 pub use kinds::*;

@@ -3,7 +3,7 @@
 pub(crate) mod call;
 pub(crate) mod member;
 pub mod message;
-pub mod turns;
+pub(crate) mod turns;
 
 use crate::duration_text;
 use call::Call;

@@ -241,7 +241,7 @@ pub(super) fn arrange(mut project: Project, arguments: &Selection) -> Result<Pro
         project
             .notes
             .extend(group.unusable().into_iter().map(|why| format!("{why}; it runs, and faults hit it")));
-        topics::follow(&mut project, group.product().protocol.scheme(), &mut workload);
+        topics::follow(&mut project, group.product(), &mut workload);
     }
     join_all([&group].into_iter().chain(&groups), &mut project.services);
     project.notes.retain(|note| note != select::ONLY_STORES);

@@ -27,6 +27,8 @@ use std::sync::{Arc, Mutex};
 const STEP_NS: u64 = 100 * SECOND_NS;
 /// The requests a second for a file that names no rate. Requests cost more CPU time than faults.
 const RATE_PER_S: f64 = 6.0;
+/// With fewer, the last seconds of a stage couldn't tell up from down.
+const RATE_LEAST_PER_S: f64 = 4.0;
 
 /// A change, ready to be rehearsed.
 pub struct Rehearsal {
@@ -47,6 +49,7 @@ pub fn prepared(mut plan: Plan, is_guessed: bool) -> Plan {
     if is_guessed {
         plan.workload.rate_per_s = plan.workload.rate_per_s.min(RATE_PER_S);
     }
+    plan.workload.rate_per_s = plan.workload.rate_per_s.max(RATE_LEAST_PER_S);
     // Threads that poll would take much of the CPU time.
     plan.settings.entry("workload.timer-slack".to_owned()).or_insert_with(|| "1ms".to_owned());
     certificates::make_valid(&mut plan);

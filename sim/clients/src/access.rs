@@ -18,8 +18,8 @@ pub const SASL: &str = "workload.sasl";
 pub struct Access {
     /// Set if they use TLS.
     pub tls: Option<Arc<ClientConfig>>,
-    /// Whether the server greets before its handshake, as NATS does by default.
-    pub is_greeted_first: bool,
+    /// Whether a server that usually greets in plain text makes its handshake first.
+    pub is_handshake_first: bool,
     /// The mechanism of SASL, such as `PLAIN`; empty for none.
     pub mechanism: String,
     /// The user, unless the settings have a password.

@@ -167,9 +167,9 @@ impl Broker for Connection {
 impl Replica for Connection {
     async fn connect(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
         let access = super::access::get();
-        let wire = match access.is_greeted_first {
-            true => Wire::connect_plainly(endpoint).await,
-            false => Wire::connect(endpoint).await,
+        let wire = match access.is_handshake_first {
+            true => Wire::connect(endpoint).await,
+            false => Wire::connect_plainly(endpoint).await,
         };
         let mut wire = wire.map_err(Trouble::unavailable)?;
         let info = wire.line().await.map_err(Trouble::unavailable)?;

@@ -57,16 +57,14 @@ fn of(deployment: &Deployment) -> Result<Access, String> {
         (security.user, security.password) =
             (setting("workload.user").to_owned(), setting("workload.password").to_owned());
     }
-    let Security { is_greeted_first, mechanism, user, password, virtual_host, .. } = security;
+    let Security { is_handshake_first, mechanism, user, password, virtual_host, .. } = security;
     let mechanism = if setting(SASL) == "auto" { mechanism } else { setting(SASL).to_ascii_uppercase() };
     if !mechanism.is_empty() && password.is_empty() {
         return Err(format!(
             "clients must log in by {mechanism}, and no file names a user: set `workload.user` and `workload.password`"
         ));
     }
-    // NATS greets first unless it is told otherwise.
-    let is_greeted_first = is_greeted_first || workload.name == "nats" && !security.is_tls;
-    Ok(Access { tls, is_greeted_first, mechanism, user, password, virtual_host })
+    Ok(Access { tls, is_handshake_first, mechanism, user, password, virtual_host })
 }
 
 /// Checks that the clients can get in. It also reads the keystores, which no simulation could.

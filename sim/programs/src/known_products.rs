@@ -10,12 +10,14 @@ mod jars;
 pub(crate) mod limits;
 mod security;
 mod sentinel;
+mod topics;
 
 pub(crate) use clustering::{Clustering, Launch, Seat};
 pub use durable::Durable;
 pub(crate) use instance::encoded;
 pub use instance::{Config, Instance, Login};
 pub(crate) use security::Security;
+pub use topics::Topic;
 
 use sim::description::{self, products as rows};
 use sim::text::quoted;

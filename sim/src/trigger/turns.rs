@@ -1,7 +1,5 @@
 //! The turns of an operator as triggers. An operator who rolls a change out takes each step only when the system is healthy.
 
-use super::Cause;
-use crate::fault::Fault;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
@@ -14,14 +12,6 @@ pub fn mark(number: u32) -> &'static str {
     marks.entry(number).or_insert_with(|| format!("{PREFIX}{number}").leak())
 }
 
-pub(super) fn number(mark: &str) -> Option<u32> {
+pub(crate) fn number(mark: &str) -> Option<u32> {
     mark.strip_prefix(PREFIX)?.parse().ok()
-}
-
-/// The number of the turn that `fault` waits for, if it is a step of an operator.
-pub fn of(fault: &Fault) -> Option<u32> {
-    match &fault.after.as_ref()?.event {
-        Cause::Mark(mark) => number(mark),
-        _ => None,
-    }
 }

@@ -156,6 +156,11 @@ impl Observed {
                 law.finding.because.as_deref().unwrap_or_default()
             ))
         });
+        let mut ends = self.starts.iter().skip(1).map(|(_, at_ns)| *at_ns).chain([end_ns]);
+        let is_idle =
+            self.deliveries.is_empty() && ends.any(|end_ns| self.served(settled(end_ns)).sent < TELLING);
+        let unseen = unseen
+            .chain(is_idle.then(|| "a stage has too few requests to show that they are served".to_owned()));
         let error = report.nothing_served.clone();
         Course {
             steps: steps.to_vec(),
@@ -281,15 +286,23 @@ impl Course {
                     Some("the old version doesn't get through the same steps without the change".to_owned());
                 continue;
             };
+            let is_away = matches!(stage.step, Step::Stop(_) | Step::Crash(_));
             let is_known = |harm: &mut Harm| match harm.kind {
                 Kind::Size => false,
                 Kind::Blocked => same.harms.iter().any(|own| own.kind == Kind::Blocked),
-                Kind::Failing => !same.is_sound,
+                Kind::Failing => is_away && same.harms.iter().any(|own| own.kind == Kind::Failing),
                 // Elections take their time by chance.
                 Kind::Outage => stage.outage_ns <= 2 * same.outage_ns + FAILOVER_NS,
                 Kind::Law(..) => old.harms().any(|(_, own)| own.kind == harm.kind),
             };
             stage.known = stage.harms.extract_if(.., is_known).collect();
+            if !same.is_sound
+                && stage.harms.iter().all(|harm| harm.kind == Kind::Failing)
+                && !stage.harms.is_empty()
+            {
+                stage.doubt =
+                    Some("the old version doesn't serve steadily in the same stage either".to_owned());
+            }
             // A failover that is a little longer by chance is no harm of either version.
             stage.known.retain(|harm| harm.kind != Kind::Outage || same.outage_ns > FAILOVER_NS);
         }

@@ -26,7 +26,7 @@ pub struct Verdict {
     pub unusable: Option<String>,
     /// The stored run.
     pub run: Option<String>,
-    /// Whether it is known if the change can roll out.
+    /// Whether it is known if the change can roll out, and can be rolled back if that is required.
     pub is_decided: bool,
 }
 
@@ -94,23 +94,26 @@ impl Verdict {
         let requires_rollback = setting(&members.plans[1], "workload.require").contains("rollback");
         let forward = || course.stages.iter().filter(|stage| !is_back(&stage.step));
         let back = || course.stages.iter().filter(|stage| is_back(&stage.step));
-        let gap = |is_wanted: fn(&Step) -> bool| gap(course, members, is_wanted);
+        let gap = |is_wanted: &dyn Fn(&Step) -> bool| gap(course, members, is_wanted);
         let answer = |harm: Option<String>, gap: Option<String>| match (harm, gap) {
             (Some(harm), _) => format!("no. {harm}"),
             (None, Some(gap)) => format!("not known. Nothing fails, but {gap}"),
             (None, None) => "yes".to_owned(),
         };
-        let rolls_out = answer(first(forward()), gap(|step| !is_back(step)));
+        let rolls_out = answer(first(forward()), gap(&|step| !is_back(step)));
         let is_undone = |stage: &&Stage| course.stages.last().is_some_and(|last| last.index == stage.index);
         // What the rollout has broken stays until the rollback's last step.
         let failure = first(back().filter(|stage| first(forward()).is_none() || is_undone(stage)));
-        let is_partial =
-            first(forward()).is_some() && back().next().is_some() && members.unapplied.is_empty();
-        let rolls_back = answer(failure, gap(is_back).filter(|_| !is_partial));
+        // After a rollout that has stopped, only the nodes that it has reached are rolled back.
+        let is_partial = first(forward()).is_some() && back().next().is_some();
+        let is_taken = |step: &Step| back().any(|stage| stage.step == *step);
+        let rolls_back = answer(failure, gap(&|step| is_back(step) && (!is_partial || is_taken(step))));
+        let is_open = |answer: &String| answer.starts_with("not known");
+        let is_decided = !(is_open(&rolls_out) || requires_rollback && is_open(&rolls_back));
         let mut answers = vec![
-            ("Can it roll out?", rolls_out.clone()),
+            ("Can it roll out?", rolls_out),
             ("Can it be rolled back?", rolls_back),
-            (Tally::QUESTION, worse(course, gap(is_away))),
+            (Tally::QUESTION, worse(course, gap(&is_away))),
         ];
         let known = course.stages.iter().find_map(|stage| Some(headline(stage, stage.known.first()?)));
         answers.extend(known.map(|known| ("Warning:", format!("{known}, also without the change"))));
@@ -121,7 +124,7 @@ impl Verdict {
             answers: course.stages.iter().map(|stage| of_stage(course, stage, requires_rollback)).collect(),
             unusable: course.obstacle.clone(),
             run: course.run.clone(),
-            is_decided: !rolls_out.starts_with("not known"),
+            is_decided,
         }
     }
 
@@ -136,7 +139,7 @@ impl Verdict {
 }
 
 /// Why the wanted steps aren't all judged.
-fn gap(course: &Course, members: &Members, is_wanted: fn(&Step) -> bool) -> Option<String> {
+fn gap(course: &Course, members: &Members, is_wanted: &dyn Fn(&Step) -> bool) -> Option<String> {
     let of_step =
         |(index, step): (usize, &Step)| match course.stages.iter().find(|stage| stage.index == index) {
             Some(stage) if stage.known.iter().any(|harm| harm.kind == Kind::Blocked) => {

@@ -219,7 +219,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting::choice(
         crate::access::SASL,
-        "with `kafka`: the mechanism with which `user` logs in; `auto`: as the listener's configuration says",
+        "for a broker with SASL: the mechanism with which `user` logs in; `auto`: as the listener's configuration says",
         &["auto", "plain", "scram-sha-256", "scram-sha-512"],
     ),
     number(
@@ -227,15 +227,9 @@ pub const SETTINGS: &[Setting] = &[
         "0",
         0,
         100,
-        "with `kafka` or `nats`: the replicas of the topic or stream; 0: as the brokers or `storage` say",
+        "the replicas of a broker's topic or stream; 0: as the brokers or `storage` say",
     ),
-    number(
-        super::IN_SYNC,
-        "0",
-        0,
-        100,
-        "with `kafka`: the topic's `min.insync.replicas`; 0: as the brokers say",
-    ),
+    number(super::IN_SYNC, "0", 0, 100, "the topic's `min.insync.replicas`; 0: as the brokers say"),
     text("workload.database", "postgres", "the database's name"),
     text(BUCKET, "hogwash", "with `s3`: the bucket, which is made if it is missing"),
     Setting::choice(

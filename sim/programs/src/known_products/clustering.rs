@@ -24,6 +24,8 @@ pub(crate) struct Clustering {
     pub(super) syncs: fn(&Config) -> bool,
     /// The change by which it would, as in [`Durable::of`].
     pub(super) durable: fn(&Config, Option<&str>) -> Cure,
+    /// The topic or stream that the words of a command create.
+    pub(super) topic: fn(&[&str]) -> Option<super::Topic>,
     /// The product's release in the tag of the image with this name, if its vendor counts in another way.
     pub(crate) release: fn(&str, &str) -> Option<String>,
     /// The limits that a role can set, as `NAME=value`, each with a small value that keeps the product's promises.
@@ -45,6 +47,7 @@ impl Clustering {
         client: |_| Ok(Some(Login::default())),
         syncs: |_| false,
         durable: |_, _| None,
+        topic: |_| None,
         release: |_, _| None,
         limits: &[],
         basic_limit: None,

@@ -36,6 +36,7 @@ const CLUSTERING: Clustering = Clustering {
     jars: Some(&JARS),
     launch,
     client,
+    topic: vendors::topic,
     syncs: |config| settings(config).get("log.flush.interval.messages").is_some_and(|count| count == "1"),
     release,
     limits: &[

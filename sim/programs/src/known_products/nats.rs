@@ -1,6 +1,7 @@
 //! NATS, with JetStream.
 
 use super::clustering::{Cure, is_yes};
+use super::topics::{Topic, number};
 use super::{Clustering, Config, Durable, Kind, Launch, Login, Product, Protocol, Seat, Security};
 
 pub(super) const PRODUCT: Product = Product {
@@ -19,6 +20,7 @@ pub(super) const PRODUCT: Product = Product {
         client,
         syncs,
         durable,
+        topic,
         ..Clustering::PLAIN
     }),
     security,
@@ -120,7 +122,7 @@ fn security(config: &Config) -> Security {
     let (user, password) = login.unwrap_or((String::new(), token.unwrap_or_default()));
     Security {
         is_tls: flag(config, &["tlscert"]).or_else(|| setting(config, "tls.cert_file")).is_some(),
-        is_greeted_first: !is_on("tls.handshake_first"),
+        is_handshake_first: is_on("tls.handshake_first"),
         needs_certificate: config.has_flag(&["--tlsverify", "-tlsverify"])
             || is_on("tls.verify")
             || is_on("tls.verify_and_map"),
@@ -191,6 +193,13 @@ fn with_line(text: &str, line: &str) -> Option<String> {
     };
     let rest = text[at + name.len()..].trim_start_matches(['"', ':', '=', ' ', '\t']).strip_prefix('{')?;
     Some(format!("{}\n{line}\n{rest}", &text[..text.len() - rest.len()]))
+}
+
+fn topic(words: &[&str]) -> Option<Topic> {
+    let adds = words.windows(2).any(|pair| matches!(pair, ["stream" | "str" | "s", "add" | "create"]));
+    let usual = (!words.contains(&"--replicas") && !words.contains(&"--config")).then_some(1);
+    let topic = Topic { copies: number(words, "--replicas").or(usual), in_sync: None };
+    (adds && words.iter().any(|word| word.contains("nats"))).then_some(topic)
 }
 
 fn has_jetstream(config: &Config) -> bool {

@@ -13,8 +13,8 @@ const START_S: i64 = 1_767_225_600;
 #[derive(Clone, Default)]
 pub(crate) struct Security {
     pub(crate) is_tls: bool,
-    /// Whether the server greets before its handshake.
-    pub(crate) is_greeted_first: bool,
+    /// Whether a server that usually greets in plain text makes its handshake first.
+    pub(crate) is_handshake_first: bool,
     /// Whether clients must show a certificate.
     pub(crate) needs_certificate: bool,
     /// The files that the server needs for TLS and logins, its own certificate first.

@@ -1,6 +1,7 @@
 //! What the entrypoint of each vendor's image makes of its variables.
 
 use super::{Config, Settings, is_for_controllers, list, listeners, protocol};
+use crate::known_products::topics::{Topic, number};
 
 /// The starts of names that are for the image's scripts, and no settings.
 const OF_SCRIPTS: &str = "home version opts heap. log4j. tools. jmx. jvm. gc. create.topics cluster.id kraft. enable.kraft initial.controllers";
@@ -57,6 +58,18 @@ pub(super) fn variables(config: &Config) -> Settings {
             .then(|| (name, value.clone()))
     });
     read.collect()
+}
+
+/// The topic that the `words` of a command create. wurstmeister's image takes `NAME:PARTITIONS:REPLICAS` from a variable.
+pub(super) fn topic(words: &[&str]) -> Option<Topic> {
+    if let ["KAFKA_CREATE_TOPICS", lists @ ..] = words {
+        let all = lists.iter().flat_map(|list| list.split(','));
+        let copies = all.filter_map(|topic| topic.split(':').nth(2)?.parse().ok()).min();
+        return Some(Topic { copies, in_sync: None });
+    }
+    let creates = words.contains(&"--create") && words.iter().any(|word| word.contains("kafka-topics"));
+    let [copies, in_sync] = ["--replication-factor", "min.insync.replicas"].map(|name| number(words, name));
+    creates.then_some(Topic { copies, in_sync })
 }
 
 /// The variables that only another vendor's image would read.
