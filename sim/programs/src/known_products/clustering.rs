@@ -22,8 +22,10 @@ pub(crate) struct Clustering {
     pub(super) client: fn(&Config) -> Result<Option<Login>, String>,
     /// Whether it is told to sync each message before it confirms it, which by default it doesn't.
     pub(super) syncs: fn(&Config) -> bool,
-    /// The change by which it would, as in [`Instance::durable`].
+    /// The change by which it would, as in [`Durable::of`].
     pub(super) durable: fn(&Config, Option<&str>) -> Cure,
+    /// The topic or stream that the words of a command create.
+    pub(super) topic: fn(&[&str]) -> Option<super::Topic>,
     /// The product's release in the tag of the image with this name, if its vendor counts in another way.
     pub(crate) release: fn(&str, &str) -> Option<String>,
     /// The limits that a role can set, as `NAME=value`, each with a small value that keeps the product's promises.
@@ -45,6 +47,7 @@ impl Clustering {
         client: |_| Ok(Some(Login::default())),
         syncs: |_| false,
         durable: |_, _| None,
+        topic: |_| None,
         release: |_, _| None,
         limits: &[],
         basic_limit: None,
