@@ -130,7 +130,8 @@ impl Observed {
 
     /// The course of the run that has taken some of `steps`.
     pub(super) fn course(self, steps: &[Step], report: &RunReport) -> Course {
-        let end_ns = self.operated_ns.unwrap_or(report.simulated_ns);
+        // The operator may give up and end at the same moment.
+        let end_ns = self.operated_ns.unwrap_or(report.simulated_ns) + 1;
         let first_ns = self.starts.first().map_or(end_ns, |(_, at_ns)| *at_ns);
         let taken = self.sizes.iter().filter(|(at_ns, _, why)| *at_ns < first_ns && why.is_none());
         let largest = taken.map(|(_, bytes, _)| *bytes).max();
@@ -155,6 +156,11 @@ impl Observed {
                 law.finding.because.as_deref().unwrap_or_default()
             ))
         });
+        let mut ends = self.starts.iter().skip(1).map(|(_, at_ns)| *at_ns).chain([end_ns]);
+        let is_idle =
+            self.deliveries.is_empty() && ends.any(|end_ns| self.served(settled(end_ns)).sent < TELLING);
+        let unseen = unseen
+            .chain(is_idle.then(|| "a stage has too few requests to show that they are served".to_owned()));
         let error = report.nothing_served.clone();
         Course {
             steps: steps.to_vec(),
@@ -280,31 +286,48 @@ impl Course {
                     Some("the old version doesn't get through the same steps without the change".to_owned());
                 continue;
             };
+            let is_away = matches!(stage.step, Step::Stop(_) | Step::Crash(_));
             let is_known = |harm: &mut Harm| match harm.kind {
                 Kind::Size => false,
                 Kind::Blocked => same.harms.iter().any(|own| own.kind == Kind::Blocked),
-                Kind::Failing => !same.is_sound,
+                Kind::Failing => is_away && same.harms.iter().any(|own| own.kind == Kind::Failing),
                 // Elections take their time by chance.
                 Kind::Outage => stage.outage_ns <= 2 * same.outage_ns + FAILOVER_NS,
                 Kind::Law(..) => old.harms().any(|(_, own)| own.kind == harm.kind),
             };
             stage.known = stage.harms.extract_if(.., is_known).collect();
+            if !same.is_sound
+                && stage.harms.iter().all(|harm| harm.kind == Kind::Failing)
+                && !stage.harms.is_empty()
+            {
+                stage.doubt =
+                    Some("the old version doesn't serve steadily in the same stage either".to_owned());
+            }
             // A failover that is a little longer by chance is no harm of either version.
             stage.known.retain(|harm| harm.kind != Kind::Outage || same.outage_ns > FAILOVER_NS);
         }
     }
 
-    /// Whether the final reads after a rollback show the first harm, so that it may come from either direction.
-    pub(super) fn has_late_harm(&self) -> bool {
-        self.harms().next().is_some_and(|(stage, harm)| harm.is_late && matches!(stage.step, Step::Back(_)))
+    /// Whether the first harm comes with the rollback, and the final reads after it can't tell that the rollout was sound.
+    pub(super) fn hides_rollout(&self) -> bool {
+        let is_hiding = |harm: &Harm| harm.is_late || harm.kind == Kind::Blocked || !self.unseen.is_empty();
+        self.harms()
+            .next()
+            .is_some_and(|(stage, harm)| is_hiding(harm) && matches!(stage.step, Step::Back(_)))
     }
 
-    /// Moves that harm to the end of the rollout if a run that stops there, `forward`, shows it too.
-    pub(super) fn place_late_harm(&mut self, forward: &Self) {
+    /// Takes the final reads of the rollout from a run that stops there, `forward`.
+    pub(super) fn end_rollout(&mut self, forward: &Self) {
+        let late = Vec::from_iter(forward.harms().map(|(_, harm)| harm.clone()).filter(|harm| harm.is_late));
         let Some(last) = self.stages.last_mut() else { return };
-        let moved = Vec::from_iter(last.harms.extract_if(.., |harm| !forward.is_free_of(harm)));
+        let is_known = |harm: &Harm| last.known.iter().any(|known| known.kind == harm.kind);
+        let new = Vec::from_iter(late.into_iter().filter(|harm| !is_known(harm)));
+        last.harms.retain(|harm| new.iter().all(|own| own.kind != harm.kind));
+        if !last.harms.is_empty() {
+            self.unseen.clone_from(&forward.unseen);
+        }
         let rolled_out = self.stages.iter_mut().rfind(|stage| !matches!(stage.step, Step::Back(_)));
-        rolled_out.into_iter().for_each(|stage| stage.harms.extend(moved.clone()));
+        rolled_out.into_iter().for_each(|stage| stage.harms.extend(new.clone()));
     }
 
     /// Whether it has taken all its steps without such a `harm`.
