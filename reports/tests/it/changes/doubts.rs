@@ -43,7 +43,7 @@ fn a_check_that_gives_way_to_other_code_is_named_and_a_renamed_one_is_not() {
 #[ignore = "slow: it surveys an application"]
 fn each_bug_that_looks_harmless_fails_or_is_named() {
     needs_programs!();
-    if crate::survive::is_missing("postgres") || crate::survive::is_missing("redis-server") {
+    if crate::survive::is_missing("postgres") || crate::survive::is_missing("redis") {
         return;
     }
     let Some(project) = Project::new(r#"rm -r ./*; cp "$CONTACTS"/../../changes/purse/* ."#) else { return };
