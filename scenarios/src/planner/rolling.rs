@@ -64,8 +64,8 @@ pub fn faults(plan: &Plan, steps: &[Step], [start_ns, end_ns]: [u64; 2]) -> Vec<
         false => Inject::GracefulStop(GracefulStop { nodes: vec![name.clone()], grace_ns: 10 * SECOND }),
     };
     // A container has its own time to stop, also beyond the fault's end.
-    // In a pipeline, messages of the old version queue up meanwhile.
-    let away = if Workload::of(&plan.settings).work == Work::Flows { 5 } else { 2 };
+    // In a pipeline, messages of the old version queue up meanwhile, also if a program ignores SIGTERM for Docker's 10 s.
+    let away = if Workload::of(&plan.settings).work == Work::Flows { 15 } else { 2 };
     let replacement =
         |name: &str| if key(&plan.settings, role(name), "container") == "true" { away } else { 10 };
     let mut counts = BTreeMap::new();
