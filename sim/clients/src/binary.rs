@@ -69,7 +69,7 @@ impl Reader {
         if matches!(head[..], [21 | 22, 3, ..]) {
             return Err(io::Error::new(
                 ErrorKind::Unsupported,
-                "this port needs TLS, which the built-in client lacks",
+                "this port needs TLS: set `workload.tls`",
             ));
         }
         let length = Self::new(head).count()?;
