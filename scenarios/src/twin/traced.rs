@@ -11,6 +11,9 @@ use sim::world::{self, Limits};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 
+/// Stacks are dear, so they are only kept from this long before the last fault on.
+const STACKS_NS: u64 = 5_000_000_000;
+
 /// A run with its history, and with what its programs have executed.
 #[derive(Default)]
 pub(super) struct Traced {
@@ -45,12 +48,12 @@ pub(super) struct Tracer<'a> {
 impl Tracer<'_> {
     /// The run of `plan`, whose history has this `digest`. If traps change its verdict, it is the run without them.
     pub(super) fn failing(&self, plan: &Plan, digest: &str, gaps: &mut Vec<String>) -> Option<Traced> {
-        let steps_ns =
-            plan.faults.iter().map(|fault| fault.start_ns).chain(requests(plan).map(|one| one.at_ns));
+        let last_fault_ns = plan.faults.iter().map(|fault| fault.start_ns).max();
+        let last_ns = last_fault_ns.or_else(|| requests(plan).map(|one| one.at_ns).max());
+        let stacks_from_ns = last_ns.map(|last_ns| last_ns.saturating_sub(STACKS_NS));
         let clients =
             plan.nodes.iter().enumerate().filter(|(_, node)| node.is_client()).map(|(index, _)| index);
-        let tracing =
-            Tracing { stacks_from_ns: steps_ns.min(), clients: clients.collect(), ..Tracing::default() };
+        let tracing = Tracing { stacks_from_ns, clients: clients.collect(), ..Tracing::default() };
         if let Some((report, traced)) = self.run(plan, tracing).filter(|(report, _)| self.breaks(report)) {
             gaps.extend(traced.trace.gaps.iter().cloned());
             if report.digest != digest {
