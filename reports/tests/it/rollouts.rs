@@ -152,3 +152,14 @@ fn clients_show_a_certificate_and_a_missing_one_is_named() {
     place.expect("run compose.yaml --set workload.draw=false", 0, &["HELD", "recovers, processes, store"]);
     place.expect("replay latest", 0, &[]);
 }
+
+#[test]
+fn another_tag_is_a_change_even_if_the_host_has_one_release_for_both() {
+    needs_programs!();
+    let Some(place) = Place::with(&[("old.yaml", ETCD), ("new.yaml", &ETCD.replace("3.5.17", "3.5.18"))])
+    else {
+        return;
+    };
+    let texts = ["changed: etcd1: the image", "not applied: etcd1: the image quay.io/coreos/etcd:v3.5.18"];
+    place.expect("survive new.yaml --from old.yaml --host-version --list", 0, &texts);
+}

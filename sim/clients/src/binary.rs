@@ -67,10 +67,7 @@ impl Reader {
         let head = wire.exactly(4).await?;
         // A record of TLS begins with its type and the version 3.
         if matches!(head[..], [21 | 22, 3, ..]) {
-            return Err(io::Error::new(
-                ErrorKind::Unsupported,
-                "this port needs TLS: set `workload.tls`",
-            ));
+            return Err(io::Error::new(ErrorKind::Unsupported, "this port needs TLS: set `workload.tls`"));
         }
         let length = Self::new(head).count()?;
         wire.exactly(length).await.map(Self::new)

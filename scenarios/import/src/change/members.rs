@@ -7,6 +7,7 @@ use crate::Project;
 use crate::service::Service;
 use scenarios::planner::rolling::KEPT;
 use sim::plan::Plan;
+use sim::stack::{IMAGE, is_image_path};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
@@ -58,7 +59,13 @@ impl Members {
         all.plans[0].secrets.extend(new.plan.secrets.clone());
         let mut ways = BTreeSet::new();
         for role in BTreeSet::from_iter(old.units().into_iter().chain(new.units())) {
-            let Differences { words, changed, .. } = Differences::of([old, new], role, &skipped);
+            let Differences { mut words, changed, .. } = Differences::of([old, new], role, &skipped);
+            // The host's programs may stand in for both images, and then only their names differ.
+            let [from, to] = [old, new].map(|version| version.key(role, IMAGE));
+            let is_renamed = from != to && [old, new].iter().all(|it| it.key(role, "digest").is_empty());
+            if is_renamed && !is_image_path(from) && !is_image_path(to) {
+                words.push("the image".to_owned());
+            }
             all.unapplied
                 .extend(unapplied([old, new], role).into_iter().map(|what| format!("{role}: {what}")));
             if !words.is_empty() && old.replicas(role) > 0 && new.replicas(role) > 0 {

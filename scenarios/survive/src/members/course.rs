@@ -112,7 +112,7 @@ impl Observer for Recorder {
             Fact::Failure { id, detail, .. } => {
                 all.sizes.extend(size(*id).map(|bytes| (at_ns, bytes, Some(detail.clone()))));
             }
-            Fact::Hop { step: Hop::Delivered, at_ns, .. } => all.deliveries.push(*at_ns),
+            Fact::Hop { step: Hop::Delivered | Hop::Taken, at_ns, .. } => all.deliveries.push(*at_ns),
             _ => {}
         }
     }

@@ -73,14 +73,16 @@ impl Keys<'_> {
         let limits = if extent == Extent::Whole { self.limits() } else { "" };
         let limited = instance.limited(limits, version).map_err(cannot)?;
         instance.config.environment.extend(limited.environment.clone());
-        let is_launched = !self.has_image() && instance.needs_launch();
+        let is_server = |word: &String| instance.product.version.first() == Some(&word.as_str());
+        let may_choose = !self.has_image()
+            && (instance.needs_launch() || instance.config.command.first().is_some_and(is_server));
+        let chosen =
+            may_choose.then(|| super::release::installed(instance.product, self.get(IMAGE))).flatten();
+        let is_launched = !self.has_image() && instance.needs_launch() || chosen.is_some();
         let mut launch =
             if is_launched { instance.launch(&self.seat()).map_err(cannot)? } else { Launch::default() };
-        let is_server = |word: &&mut String| instance.product.version.first() == Some(&word.as_str());
-        if let Some(word) = launch.words.first_mut().filter(is_server)
-            && let Some(path) = super::release::installed(instance.product, self.get(IMAGE))
-        {
-            *word = path;
+        if let Some(path) = chosen.filter(|_| launch.words.first().is_some_and(is_server)) {
+            launch.words[0] = path;
         }
         launch.environment.extend(limited.environment);
         launch.texts.extend(limited.texts);
