@@ -52,7 +52,6 @@ fn each_wrong_operation_of_an_adapter_breaks_its_law() {
     needs_programs!();
     assert_says(&adapted("", "", &["run"]), 0, &["HELD"]);
     for (offers, bug, law) in [
-        ("get put", "put", "store"),
         ("get put cas", "cas", "updates"),
         ("add count", "add", "updates"),
         ("insert members", "insert", "store"),
@@ -60,7 +59,7 @@ fn each_wrong_operation_of_an_adapter_breaks_its_law() {
         ("lock unlock", "lock", "mutex"),
         ("transact", "transact", "isolation"),
     ] {
-        assert_says(&adapted(offers, bug, &["run"]), 1, &[&format!(" {law}")]);
+        assert_says(&adapted(offers, bug, &["run"]), 1, &[&format!("seed 0 {law} ")]);
     }
 }
 

@@ -8,7 +8,7 @@ mod steps;
 mod trial;
 mod workers;
 
-pub use trial::TRIAL;
+pub use super::settings::TRIAL;
 pub use workers::{Process, next_start, start_spares};
 
 pub(super) use holdings::{Holding, compare_replicas};

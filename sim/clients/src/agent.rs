@@ -113,7 +113,7 @@ async fn hold(
     connection: &mut Connection,
 ) -> Result<Vec<(String, Vec<Digest>)>, Trouble> {
     let mut held = Vec::new();
-    for key in settings.all_keys() {
+    for key in settings.all_keys().chain(adapter::swapped_keys(settings)) {
         if !connection.keeps_data() {
             break;
         }

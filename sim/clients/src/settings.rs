@@ -337,7 +337,9 @@ impl Settings {
         let ready = |role: &str| {
             deployment.program(role, "ready")?.parse().ok().filter(|port| is_served && *port > 0)
         };
-        let port = |role: &str| given.or_else(|| ready(role)).unwrap_or(protocol.about().port);
+        let port = |role: &str| {
+            given.or_else(|| ready(role)).unwrap_or_else(|| usual_port(deployment, protocol, role))
+        };
         let targets = or(text("workload.target"), first.unwrap_or_default());
         let replicas = or(text("workload.replicas"), targets.clone());
         let levels = Levels::of(deployment, protocol);
@@ -379,7 +381,7 @@ impl Settings {
             queue: Queue::of(deployment),
             levels,
             must_keep: Isolation::named(deployment.setting(MUST_KEEP)),
-            is_trial: deployment.flag(super::adapter::TRIAL),
+            is_trial: deployment.flag(TRIAL),
         }
     }
 
@@ -405,15 +407,20 @@ impl Settings {
     /// All keys, including the one that is written after the faults.
     pub(super) fn all_keys(&self) -> impl Iterator<Item = String> {
         let later = super::generations::later_keys(self);
-        (0..self.keys)
-            .map(key)
-            .chain(later)
-            .chain(super::staying::keys(self))
-            .chain(super::adapter::swapped_keys(self))
-            .chain([LAST_KEY.to_owned()])
+        (0..self.keys).map(key).chain(later).chain(super::staying::keys(self)).chain([LAST_KEY.to_owned()])
     }
 }
 
+/// The port of `protocol`. An adapter has that of the product which `role` runs.
+fn usual_port(deployment: &Deployment, protocol: Protocol, role: &str) -> u16 {
+    let image = deployment.program(role, "image").filter(|_| protocol == Protocol::Adapter);
+    let own =
+        image.and_then(sim::description::Product::of_image).and_then(|product| product.workloads.first());
+    own.and_then(|workload| Protocol::of(workload.name)).unwrap_or(protocol).about().port
+}
+
+/// The setting that replaces the workload with the trial of its adapter.
+pub const TRIAL: &str = "workload.adapter-trial";
 /// The key that is written after the faults.
 pub(super) const LAST_KEY: &str = "healed";
 

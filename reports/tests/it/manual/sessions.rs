@@ -13,6 +13,8 @@ use std::process::Command;
 /// Words in a command or a scenario, and the programs that it needs then.
 const NEEDS: &[(&str, &[&str])] = &[
     ("redis", &["redis-server"]),
+    ("adapters/python", &["python3", "redis-server"]),
+    ("examples/harness", &["redis-server"]),
     ("etcd.toml", &["etcd"]),
     ("etcd.yaml", &["etcd"]),
     ("coreos/etcd", &["etcd"]),

@@ -10,3 +10,4 @@ services:
 
 x-hogwash:
   client: adapter
+  converge: 90s # A replica of Redis needs a minute to notice that its primary has lost power.

@@ -10,8 +10,6 @@ use sim::node::record;
 use sim::time::{Instant, sleep, timeout};
 use std::time::Duration;
 
-/// The setting that replaces the workload with the trial.
-pub const TRIAL: &str = "workload.adapter-trial";
 /// The time for the nodes to start serving, for one request, and for a replica to show a write.
 const START: Duration = Duration::from_secs(60);
 const ANSWER: Duration = Duration::from_secs(10);

@@ -22,7 +22,7 @@ pub const SETTINGS: &[Setting] = &[
         "with `adapter`: the role whose command is the adapter; empty: `adapter`",
     ),
     Setting {
-        name: crate::adapter::TRIAL,
+        name: super::TRIAL,
         why: "set by `hogwash check --adapter`: the adapter gets requests whose answers are known, in place of the workload",
         default: "false",
         kind: SettingKind::Flag,
