@@ -104,7 +104,7 @@ mod tests {
     fn each_language_has_its_calls() {
         let is_found = |runtime, line: &str| {
             let text = |line: &str| format!("start()\n  {line}\n  finish()\n");
-            !lines(&[(runtime, [&text(line), &text("x = 1")])]).is_empty()
+            !lines(&[(runtime, [text(line).as_str(), text("x = 1").as_str()])]).is_empty()
         };
         assert!(is_found(Runtime::Node, "await this.guard.assertOwner(user, id);"));
         assert!(is_found(Runtime::Php, "$this->authorize('update', $post);"));
