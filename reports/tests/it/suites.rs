@@ -176,7 +176,7 @@ fn cargo_is_a_command_and_has_hogwash_as_its_runner() {
         r#"printf '[package]\nname = "shop"\nedition = "2021"\nversion = "1.0.0"\n' >Cargo.toml; cargo -V"#;
     let Some(project) = Project::of("rust", manifest) else { return };
     let tests = project.tests("--seeds 40 -- cargo test");
-    project.is_flaky(&tests["race"], "race", "src/lib.rs:13:5: assertion");
+    project.is_flaky(&tests["race"], "race", "src/lib.rs:14:5: assertion");
     assert!(tests["race"]["cause"]["stalls"].to_string().contains("(lib.rs:"), "{tests:?}");
     assert_eq!([&tests["variables"]["verdict"], &tests["orders"]["verdict"]], ["passed", "skipped"]);
     let line = "XDG_CACHE_HOME=$PWD/../cache CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER='hogwash fuzz --jobs 1 --seeds 40 --' cargo test --lib";

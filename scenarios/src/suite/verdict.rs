@@ -127,14 +127,11 @@ impl Test {
         [true, false].into_iter().find_map(|is_alone| self.failures.get(&(is_alone, kind)))
     }
 
-    /// The failing run to show: the one whose cause is known, or else the mildest, alone if it fails alone.
+    /// The failing run to show: one in which it ran alone, if there is any, and then the one whose cause is known, or the mildest.
     pub fn failure(&self) -> Option<&Arc<Trial>> {
-        let mildest = || {
-            self.failures
-                .iter()
-                .min_by_key(|((is_alone, kind), _)| (!is_alone, *kind))
-                .map(|(_, trial)| trial)
-        };
-        self.cause.as_ref().map(|cause| &cause.seen).or_else(mildest)
+        let is_explained = |trial| self.cause.as_ref().is_some_and(|cause| Arc::ptr_eq(&cause.seen, trial));
+        let all = self.failures.iter();
+        all.min_by_key(|&((is_alone, kind), trial)| (!is_alone, !is_explained(trial), *kind))
+            .map(|(_, trial)| trial)
     }
 }

@@ -7,6 +7,7 @@ fn race() {
         for _ in 0..20 {
             let seen = *count.lock().unwrap();
             *count.lock().unwrap() = seen + 1;
+            std::thread::sleep(std::time::Duration::from_millis(1));
         }
     };
     std::thread::scope(|scope| [scope.spawn(add), scope.spawn(add)].map(|thread| thread.join().unwrap()));
