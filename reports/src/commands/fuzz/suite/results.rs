@@ -116,7 +116,7 @@ impl<'a> Results<'a> {
             .map(|(of_kind, words)| format!("{} {words}", rate(of_kind)));
         let alone = match row.test.rate(|is_alone, _| is_alone) {
             Rate { runs: 0, .. } => String::new(),
-            Rate { failed: 0, runs } => {
+            Rate { failed: 0, runs } if row.status == Status::Broken => {
                 format!("; alone it passes {}, so another test may be to blame", counted(runs, "run"))
             }
             alone => format!("; alone, {}", rate(alone)),
