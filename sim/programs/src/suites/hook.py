@@ -37,9 +37,28 @@ def say(fact: str, **fields: str) -> None:
         write(OUTPUT, (dumps({"fact": fact, **fields}) + "\n").encode())
 
 
+def spare_thread_starts(probe: Any) -> None:
+    """The code that starts and ends a thread would get most stalls of a short test."""
+    sample = probe.sample
+
+    def sample_elsewhere(frame: Any, offset: int) -> int:
+        caller = frame
+        while caller and caller.f_globals.get("__name__") == "threading":
+            if caller.f_code.co_name in ("__init__", "start", "_bootstrap"):
+                return 0
+            caller = caller.f_back
+        return int(sample(frame, offset))
+
+    probe.sample = sample_elsewhere
+
+
 def begin(name: str) -> None:
-    # The probe for stalls forgets the lines that earlier tests have passed.
-    getattr(sys.modules.get("hogwash_probe"), "skips", {}).clear()
+    probe: Any = sys.modules.get("hogwash_probe")
+    if probe:
+        if probe.sample.__module__ != __name__:
+            spare_thread_starts(probe)
+        # The probe for stalls forgets the lines that earlier tests have passed.
+        probe.skips.clear()
     say("test", name=name, step="begin")
 
 
