@@ -225,6 +225,7 @@ pub(super) fn arrange(mut project: Project, arguments: &Selection) -> Result<Pro
         ));
         return Ok(project);
     }
+    project.notes.extend(crate::pipeline::note(&project, arguments));
     let Some(chosen) = choose(&project, &groups, arguments.tests_cluster) else { return Ok(project) };
     let group = groups.remove(chosen);
     check_secrets([&group].into_iter().chain(&groups), &project.services)?;
@@ -241,7 +242,7 @@ pub(super) fn arrange(mut project: Project, arguments: &Selection) -> Result<Pro
         project
             .notes
             .extend(group.unusable().into_iter().map(|why| format!("{why}; it runs, and faults hit it")));
-        topics::follow(&mut project, group.product().protocol.scheme(), &mut workload);
+        topics::follow(&mut project, group.product(), &mut workload);
     }
     join_all([&group].into_iter().chain(&groups), &mut project.services);
     project.notes.retain(|note| note != select::ONLY_STORES);

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Starts real servers on the folders in nodes/, makes the steps of steps.json, and says whether the failure shows.
 
-It exits with 1 if the failure shows, with 0 if it doesn't, and with 2 if it can't run. See README.md.
+It exits with 1 if the failure shows, with 0 if it doesn't, with 2 if it can't run, and with 4 if it can't tell.
 """
 
 from __future__ import annotations
@@ -198,7 +198,8 @@ def make_steps(servers: dict[str, Server], connections: dict[int, Connection]) -
         elif step["do"] in ("cut", "heal"):
             # Packets for a wrong hardware address vanish without an error.
             peer = NODES[step["peer"]]["address"] if step["peer"] in NODES else CLIENT
-            change = f"replace {peer} lladdr 02:00:00:00:00:01 nud permanent" if step["do"] == "cut" else f"flush {peer} nud all"
+            cut = f"replace {peer} lladdr 02:00:00:00:00:01 nud permanent"
+            change = cut if step["do"] == "cut" else f"flush to {peer} nud all"
             ip(f"neighbour {change} dev {'eth0' if server else 'switch'}", server.within if server else None)
         elif server and step["do"] == "signal":
             server.send(step["signal"])
@@ -236,8 +237,9 @@ def signs_shown(servers: dict[str, Server], connections: dict[int, Connection]) 
 def reproduce() -> int:
     shutil.rmtree(RUN, ignore_errors=True)
     RUN.mkdir()
-    for arguments in ("link add name switch type bridge", f"address add {CLIENT}/8 dev switch", "link set dev switch up"):
-        ip(arguments)
+    ip("link add name switch type bridge")
+    ip(f"address add {CLIENT}/8 dev switch")
+    ip("link set dev switch up")
     servers = {name: Server(number, name) for number, name in enumerate(NODES)}
     connections: dict[int, Connection] = {}
     try:
@@ -257,8 +259,11 @@ def reproduce() -> int:
         for server in servers.values():
             server.send("KILL")
     shown = signs_shown(servers, connections)
-    print("\n  ".join(["FAILS with real processes too:", *shown]) if shown else "The failure didn't show with real processes.")
     print(f"Logs and answers are in {RUN}")
+    if not any(SCRIPT["signs"].values()):
+        print("This script knows no sign of the failure, so read those.")
+        return 4
+    print("\n  ".join(["FAILS with real processes too:", *shown]) if shown else "The failure didn't show.")
     return 1 if shown else 0
 
 
