@@ -66,7 +66,7 @@ pub(super) fn markdown(
 fn signs(Signs { exit, values, line }: &Signs) -> String {
     let all = [
         exit.then(|| "a server ends by itself".to_owned()),
-        values.then(|| "every connection gets the same values as in the simulation".to_owned()),
+        values.then(|| "the servers return the same values as in the simulation".to_owned()),
         line.as_ref().map(|[line, _]| format!("a server logs a line like {}", code(line))),
     ];
     match &Vec::from_iter(all.into_iter().flatten())[..] {

@@ -147,16 +147,25 @@ class Server:
 class Connection(threading.Thread):
     """Sends each request once the one before has its answer, if that had one in the simulation."""
 
-    def __init__(self, node: str, port: int) -> None:
+    def __init__(self, server: Server, port: int) -> None:
         super().__init__(daemon=True)
-        self.node, self.address = node, (NODES[node]["address"], port)
+        self.server, self.node, self.port = server, server.name, port
         self.steps: queue.Queue[dict[str, Any] | None] = queue.Queue()
         self.expected, self.heard = b"", b""
         self.has_answer = threading.Event()
         self.start()
 
+    def connect(self) -> socket.socket:
+        """Over the node's loopback, since a server may refuse others, unless a cut must reach the clients."""
+        if all(step.get("peer", self.node) in NODES for step in SCRIPT["steps"]):
+            with open(f"/proc/{self.server.holder.pid}/ns/net") as network:
+                checked(LIBC.setns(network.fileno(), 0), self.node)
+            with contextlib.suppress(ConnectionRefusedError):
+                return socket.create_connection(("127.0.0.1", self.port), ANSWER)
+        return socket.create_connection((self.server.address, self.port), ANSWER)
+
     def run(self) -> None:
-        with contextlib.suppress(OSError), socket.create_connection(self.address, ANSWER) as line:
+        with contextlib.suppress(OSError), self.connect() as line:
             line.settimeout(None)
             threading.Thread(target=self.listen, args=(line,), daemon=True).start()
             while step := self.steps.get():
@@ -190,7 +199,7 @@ def make_steps(servers: dict[str, Server], connections: dict[int, Connection]) -
         last, server = step["at"], servers.get(step.get("node", ""))
         if step["do"] == "send":
             if step["connection"] not in connections:
-                connections[step["connection"]] = Connection(step["node"], step["port"])
+                connections[step["connection"]] = Connection(servers[step["node"]], step["port"])
             connections[step["connection"]].expected += step["answer"].encode("latin-1")
             connections[step["connection"]].steps.put(step)
         elif step["do"] == "close":
@@ -217,6 +226,17 @@ def make_steps(servers: dict[str, Server], connections: dict[int, Connection]) -
             print(f"{last:8.3f} s  {step['node']}: {step.get('signal', step['do'])} {step.get('peer', '')}", flush=True)
 
 
+def have_same_values(connections: list[Connection]) -> bool:
+    """A connection may get no answer at all, if another one to its node has returned all its values."""
+    answered = [one for one in connections if one.heard]
+    if not all(values(one.heard) == values(one.expected) for one in answered):
+        return False
+    known = {(one.node, value) for one in answered for value in values(one.heard)}
+    wanted = {(one.node, value) for one in connections for value in values(one.expected)}
+    silent = sum(1 for one in connections if one.expected and not one.heard)
+    return bool(known) and known == wanted and 20 * silent <= len(connections)
+
+
 def signs_shown(servers: dict[str, Server], connections: dict[int, Connection]) -> list[str]:
     shown, signs = [], SCRIPT["signs"]
     if signs["exit"]:
@@ -228,9 +248,8 @@ def signs_shown(servers: dict[str, Server], connections: dict[int, Connection]) 
             if all(word in words for word in signs["line"][1].split()):
                 shown.append(f"{name} logs: {line[:300]}")
                 break
-    same = [values(one.heard) == values(one.expected) for one in connections.values()]
-    if signs["values"] and all(same) and any(values(one.expected) for one in connections.values()):
-        shown.append("every connection got the same values as in the failing run")
+    if signs["values"] and have_same_values(list(connections.values())):
+        shown.append("the servers have returned the same values as in the failing run")
     with (RUN / "answers.txt").open("w") as file:
         for number, one in connections.items():
             file.write(f"connection {number} to {one.node}\n  simulated: {one.expected!r}\n  real: {one.heard!r}\n")
