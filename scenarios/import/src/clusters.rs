@@ -22,6 +22,8 @@ const SECONDS: u64 = 30;
 
 /// How long a managed primary stays away. Sentinel notices that after 30 or 60 s by default.
 const FAILOVER_SECONDS: u64 = 80;
+/// The time before that without any fault, in which replicas catch up, and the load after it.
+const CALM_SECONDS: u64 = 15;
 
 /// Notes the cluster product whose server `container` starts.
 pub(super) fn recognize(container: &mut Container) {
@@ -353,7 +355,7 @@ impl Tested {
         let start = self.start_seconds();
         let mut text = format!(
             "duration = \"{}s\"\n",
-            start + SECONDS + if self.is_managed { FAILOVER_SECONDS } else { 0 }
+            start + SECONDS + if self.is_managed { FAILOVER_SECONDS + 2 * CALM_SECONDS } else { 0 }
         );
         let _ = writeln!(
             text,
@@ -383,10 +385,6 @@ impl Tested {
             "100ms..5s",
             format!("crash = {{ role = \"{roles}\", count = \"1..{nodes}\" }}"),
         );
-        if self.is_managed {
-            let crash = format!("crash = {{ leader-of = \"{roles}\" }}");
-            fault("loss-of-primary", "times = 1", &format!("{FAILOVER_SECONDS}s"), crash);
-        }
         fault(
             "shared-power-loss",
             "chance = 0.3",
@@ -411,6 +409,14 @@ impl Tested {
                 "chance = 0.3",
                 "1s..10s",
                 format!("power-loss = {{ {first} }}"),
+            );
+        }
+        if self.is_managed {
+            // It comes alone, since the limit of an outage is meant for one fault.
+            let at = self.start_seconds() + SECONDS + CALM_SECONDS;
+            let _ = write!(
+                text,
+                "\n[[fault]]\nname = \"loss-of-primary\"\nat = \"{at}s\"\nfor = \"{FAILOVER_SECONDS}s\"\ninject.crash = {{ leader-of = \"{roles}\" }}\n"
             );
         }
         text
