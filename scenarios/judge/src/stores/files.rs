@@ -6,6 +6,7 @@ use linux::files::{self, Action, Entry};
 use sim::control;
 use sim::fs::volume::Synced;
 use sim::history::{Digest, NodeIndex};
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::rc::{Rc, Weak};
@@ -80,10 +81,13 @@ pub(crate) struct Files {
 
 /// A file's row, which is the same for an object in a bucket.
 pub(super) fn row(name: &str, content: &[u8]) -> Row {
-    let text =
-        std::str::from_utf8(content).ok().filter(|text| text.len() <= TEXT_MAX || READS_EVERYTHING.get());
+    let text = match READS_EVERYTHING.get() {
+        // One damaged line must not hide the others.
+        true => Some(String::from_utf8_lossy(content)),
+        false => std::str::from_utf8(content).ok().filter(|text| text.len() <= TEXT_MAX).map(Cow::from),
+    };
     let digest = || format!("{} bytes, {}", content.len(), &Digest::of(content).to_string()[..12]);
-    let fields = [("content", text.map_or_else(digest, str::to_owned)), ("name", name.to_owned())];
+    let fields = [("content", text.map_or_else(digest, Cow::into_owned)), ("name", name.to_owned())];
     Row { raw: String::new(), fields: fields.map(|(column, value)| (column.to_owned(), Some(value))).into() }
 }
 
