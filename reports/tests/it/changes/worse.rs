@@ -369,8 +369,8 @@ fn a_worker_that_polls_seldom_leaves_out_no_write_in_a_rolling_update() {
     let Some(project) = Project::new(r#"rm -r ./*; cp "$CONTACTS"/../../changes/receipts/* ."#) else {
         return;
     };
-    let settings = "--set workload.rollout=rolling --set workload.regressions=off";
+    let settings = "--set workload.rollout=rolling";
     let survive = format!("hogwash survive --from HEAD --no-lines --jobs 1 {settings} --only races");
-    let words = ["Can it roll out? yes", "get the same write at once: works"];
+    let words = ["serves all requests, and restarts: works", "no finding"];
     project.run(&format!("sed -i 's/^POLL = 2/POLL = 30/' app.py; {survive}"), 0, &words);
 }
