@@ -23,7 +23,7 @@ use sim::plan::Plan;
 use sim::stack::{Stack, listed_roles};
 use std::sync::{Arc, Mutex};
 
-/// The most time that a step may take, with the operator's patience. A run ends with its last step.
+/// The most time that a step may take, with the operator's wait for health. A run ends with its last step.
 const STEP_NS: u64 = 100 * SECOND_NS;
 /// The requests a second for a file that names no rate. Requests cost more CPU time than faults.
 const RATE_PER_S: f64 = 6.0;

@@ -19,7 +19,7 @@ use std::time::Duration;
 /// How long the system stays in each healthy state, under its load.
 const REST: Duration = Duration::from_secs(5);
 /// How long servers may take to get healthy while no fault is active. Kafka's brokers give up joining after as long.
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_MOST: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(500);
 const ASKS_FOR: Duration = Duration::from_secs(5);
 /// A server that has ended this often during one wait won't return.
@@ -153,7 +153,7 @@ async fn await_health(deployment: &Arc<Deployment>, stopped: Option<&str>) -> bo
         if steady > 2 || fault::are_over() {
             return obstacle.is_none();
         }
-        if steady == 0 && (since.elapsed() > PATIENCE || ends >= ENDS_MOST) {
+        if steady == 0 && (since.elapsed() > WAIT_MOST || ends >= ENDS_MOST) {
             let own = needed.iter().find(|(_, node)| stopped == Some(&node.name));
             let role = own.map(|(_, node)| node.role.clone()).unwrap_or_default();
             let why = obstacle.unwrap_or_else(|| "a server keeps ending".to_owned());

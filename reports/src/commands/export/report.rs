@@ -1,4 +1,4 @@
-//! The `README.md` of an export, which is written for somebody who doesn't know hogwash.
+//! The `README.md` of an export, which is written for a reader who doesn't know hogwash.
 
 use super::script::{Action, Script, Signs};
 use crate::forms::analysis;

@@ -32,7 +32,7 @@ CLIENT = "10.0.255.254"
 # Real servers may be slower than simulated ones, so the steps wait for them. These times are in seconds.
 START, ELECTION, ANSWER = 60, 8, 10
 # The final reads may be repeated for minutes. After this time they come ten times as fast.
-PATIENCE = 45
+WAIT_MOST = 45
 # Each value that the clients write names its request.
 VALUE = re.compile(rb"000[01][0-9a-f]{8}0{11}[0-9a-f]{9}")
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -205,7 +205,7 @@ def make_steps(servers: dict[str, Server], connections: dict[int, Connection]) -
         elif step["do"] == "close":
             connections[step["connection"]].steps.put(None)
         elif step["do"] == "settle":
-            hurry = last + PATIENCE
+            hurry = last + WAIT_MOST
             time.sleep(ELECTION if len(servers) > 1 else 1)
         elif step["do"] in ("cut", "heal"):
             # Packets for a wrong hardware address vanish without an error.

@@ -19,7 +19,7 @@ printf '%s\0' "$@" >"$own/words"
 cat /proc/$$/environ >"$own/variables"
 MORE
 "#;
-/// The flags with which `cargo test` is told its targets.
+/// The flags that choose the targets of `cargo test`.
 const TARGETS: [&str; 10] = [
     "--all-targets",
     "--bench",

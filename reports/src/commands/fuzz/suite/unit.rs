@@ -9,7 +9,7 @@ use sim::text::{escape_placeholders, quoted};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-/// What `go test` passes unless it is told otherwise. A long suite is no hang, so this is left out.
+/// What `go test` passes by default. A long suite is no hang, so this is left out.
 const GO_TIMEOUT: &str = "-test.timeout=10m0s";
 /// Go's flags for the files that a test binary writes, and those for files that only `go test` itself uses.
 const GO_RESULTS: [&str; 6] =
