@@ -94,9 +94,12 @@ impl Keys<'_> {
         static SAID: Mutex<BTreeMap<String, Option<String>>> = Mutex::new(BTreeMap::new());
         let (name, arguments) = product.version.split_first()?;
         let whole = self.program(Extent::Whole)?.ok()?;
-        // The command may have a path to it.
-        let is_it = |word: &&String| word.contains('/') && !word.contains(' ') && file_name(word) == *name;
-        let first = whole.command.iter().find(is_it).map_or(*name, String::as_str);
+        // The command may have a path to it. The value of a flag, such as a folder with its name, is none.
+        let is_it = |word: &str| word.contains('/') && !word.contains([' ', '=']) && file_name(word) == *name;
+        let is_flag = |word: &str| word.starts_with("--") && word.len() > 2 && !word.contains('=');
+        let words = &whole.command;
+        let at = (0..words.len()).find(|at| is_it(&words[*at]) && (*at == 0 || !is_flag(&words[*at - 1])));
+        let first = at.map_or(*name, |at| words[at].as_str());
         let command = [first].iter().chain(arguments).map(|word| (*word).to_owned()).collect();
         let Program { files, volumes, root, mut environment, .. } = whole;
         environment.retain(|name, _| name == "PATH" || name.ends_with("_VERSION") && root.is_some());
