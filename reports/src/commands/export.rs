@@ -56,6 +56,7 @@ pub(crate) fn export(program: &Program, arguments: &ExportArgs) -> Result<Exit> 
     let script = Script::of(&run, (broken, comparison.as_ref(), &happened), from_ns, &servers, &talks);
     let folder = &arguments.folder;
     for server in &servers {
+        warn_of_copies(run.node(server.index), &server.program);
         export::write(&folder.join("nodes").join(run.node(server.index)), &server.files)?;
     }
     let texts = [
@@ -83,6 +84,17 @@ pub(crate) fn export(program: &Program, arguments: &ExportArgs) -> Result<Exit> 
         println!("{line}");
     }
     Ok(if fails == Some(false) { Exit::NothingRan } else { Exit::Success })
+}
+
+/// hogwash knows only the secrets that are declared.
+fn warn_of_copies(node: &str, program: &programs::Program) {
+    for source in program.files.iter().chain(program.volumes.iter().map(|(source, _)| source)) {
+        let text = format!(
+            "{node} has a copy of `{}`: look for secrets in it before you send the export",
+            source.display()
+        );
+        eprintln!("warning: {}", sim::text::harmless(&text));
+    }
 }
 
 fn check(run: &PastRun, arguments: &ExportArgs) -> Result<()> {
@@ -131,6 +143,12 @@ fn repeat(program: &Program, run: &PastRun, from_ns: u64) -> Result<(Vec<Server>
     if let Some(server) = servers.iter().find(|server| server.program.root.is_some()) {
         bail!(
             "{} runs from an image, and the script can only start programs of the host",
+            run.node(server.index)
+        );
+    }
+    if let Some(server) = servers.iter().find(|server| server.program.user.is_some_and(|user| user != 0)) {
+        bail!(
+            "{} has its own `user`, and the script can only start programs as root",
             run.node(server.index)
         );
     }

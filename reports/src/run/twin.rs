@@ -39,11 +39,11 @@ pub(crate) fn details(comparison: &Comparison, is_whole: bool) -> Vec<Block> {
     let mut blocks = Vec::new();
     if comparison.decisive.is_some() {
         let later = match (comparison.harmless_after_ns, comparison.harmful_after_ns) {
-            (Some(by_ns), _) => format!(", and also if it comes {} later", readable(by_ns)),
-            (None, Some(by_ns)) => format!(", but not if it comes {} later", readable(by_ns)),
+            (Some(by_ns), _) => format!(", nor if it comes {} later", readable(by_ns)),
+            (None, Some(by_ns)) => format!(", but it is if it comes {} later", readable(by_ns)),
             (None, None) => String::new(),
         };
-        blocks.push(Block::Text(format!("without that step, `{invariant}` holds{later}")));
+        blocks.push(Block::Text(format!("without that step, `{invariant}` isn't violated{later}")));
     }
     let function = |one: &Function| {
         let others = match twins - one.lacking {

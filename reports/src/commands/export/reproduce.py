@@ -52,7 +52,7 @@ def show_host(name: str, folder: Path) -> None:
     for source in folder.iterdir():
         below = source.relative_to("/")
         own, target = HERE / "nodes" / name / below, RUN / name / below
-        if str(below) == "etc/hosts":
+        if str(below) in ("etc/hosts", "run"):
             continue
         if str(below) in ("etc", "tmp") or own.is_dir() and not own.is_symlink():
             target.mkdir(exist_ok=True)
@@ -78,6 +78,9 @@ def become(name: str) -> None:
     node = NODES[name]
     die_with_parent()
     show_host(name, Path("/"))
+    (RUN / name / "run").mkdir(exist_ok=True)
+    if (RUN / name / "dev/shm").is_dir():
+        checked(LIBC.mount(b"tmpfs", bytes(RUN / name / "dev/shm"), b"tmpfs", 0, None), "/dev/shm")
     socket.sethostname(name)
     os.chroot(RUN / name)
     os.chdir(node["folder"])
@@ -271,6 +274,10 @@ def reproduce() -> int:
         for server in running:
             server.await_port()
         time.sleep(ELECTION if len(running) > 1 else 0)
+        for server in running:
+            server.note_end()
+            if server.has_ended:
+                raise OSError(f"{server.name} has ended before the first step: see {RUN / server.name}.log")
         make_steps(servers, connections)
         for connection in connections.values():
             connection.steps.put(None)
@@ -295,7 +302,7 @@ def main() -> int:
         become(sys.argv[2])
     if sys.argv[1:] == ["--inside"]:
         return reproduce()
-    private = ["unshare", "--map-root-user", "--net"]
+    private = ["unshare", "--map-root-user", "--net", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"]
     subprocess.run([*private, "true"], check=True)
     os.execvp(private[0], [*private, sys.executable, str(HERE / "reproduce.py"), "--inside"])
 

@@ -158,7 +158,8 @@ impl Script {
         let line = lines.into_iter().find(|line| line.severity > Severity::Plain && is_own(&line.pattern));
         let signs = Signs {
             exit: run.capsule.violations.iter().any(|one| one.invariant == invariants::processes::LAW.name),
-            values: scenarios::shrink::is_about_data(&broken.invariant),
+            // The answers after a violation may be right.
+            values: scenarios::shrink::is_about_data(&broken.invariant) && from_ns < broken.at_ns,
             line: line.map(|line| [line.line, line.pattern]),
         };
         let nodes = servers.iter().map(node).collect();

@@ -88,6 +88,7 @@ pub(super) fn trace(program: &Program, failures: &[Failure], each: Duration) -> 
                 .functions
                 .iter()
                 .take(SUSPECTS)
+                .filter(|function| !function.name.is_empty())
                 .map(|function| function.name.clone())
                 .collect(),
         };
