@@ -177,6 +177,7 @@ class Connection(threading.Thread):
                     line.sendall(step["bytes"].encode("latin-1"))
                 if step["answer"]:
                     self.has_answer.wait(ANSWER)
+                step["is_made"].set()
             # The rest of a long answer.
             time.sleep(0.5)
             line.shutdown(socket.SHUT_RDWR)
@@ -204,7 +205,10 @@ def make_steps(servers: dict[str, Server], connections: dict[int, Connection]) -
             if step["connection"] not in connections:
                 connections[step["connection"]] = Connection(servers[step["node"]], step["port"])
             connections[step["connection"]].expected += step["answer"].encode("latin-1")
+            step["is_made"] = threading.Event()
             connections[step["connection"]].steps.put(step)
+            # The final reads must not overtake the write before them.
+            step["is_made"].wait(0.1 if hurry < float("inf") else 0)
         elif step["do"] == "close":
             connections[step["connection"]].steps.put(None)
         elif step["do"] == "settle":
