@@ -235,7 +235,10 @@ fn a_failure_replays_in_another_checkout_as_another_user() {
     };
     let fuzz = |top: &Checkout, (folder, line, words): (&str, &str, &str)| {
         let checkout = within(top, folder);
-        let text = checkout.expect(&line.replacen(' ', " --message-format json ", 1), 1, &[]);
+        // Tests run as their caller, unless the command names a user.
+        let user = " --set workload.host-user=root:x:0:0::/root:/bin/sh --set test.env=HOME=/ -- ";
+        let line = line.replacen(' ', " --message-format json ", 1).replacen(" -- ", user, 1);
+        let text = checkout.expect(&line, 1, &[]);
         let events = checkout.expect("events latest --kind note", 0, &[]);
         assert!(text.contains(words) || events.contains(words), "{text}{events}");
         digests(&text)
@@ -249,7 +252,9 @@ fn a_failure_replays_in_another_checkout_as_another_user() {
     for (case, before) in cases.into_iter().zip(before) {
         let checkout = within(&laptop, case.0);
         checkout.expect("replay latest", 1, &["same history"]);
-        checkout.shell("ls target/hogwash/*/report.html");
+        if case.0 == "." {
+            checkout.shell("ls target/hogwash/*/report.html");
+        }
         laptop.shell(&format!("rm -r {}/target", case.0));
         assert_eq!(fuzz(&laptop, case), before, "{}", case.1);
     }

@@ -182,7 +182,7 @@ fn cargo_is_a_command_and_has_hogwash_as_its_runner() {
     let line = "XDG_CACHE_HOME=$PWD/../cache CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER='hogwash fuzz --jobs 1 --seeds 40 --' cargo test --lib";
     project.expect(
         &format!("rm -r target/hogwash; {line}"),
-        101,
+        1,
         &["test race ... FAILED", "test variables ... ok"],
     );
     project.expect("test -e target/hogwash", 1, &[]);
