@@ -17,8 +17,7 @@ use super::{
     Answer, Change, Finding, Harm, Kind, News, Question, StageKind, Unit, Update, Users, Version, filters,
     folders, tell,
 };
-use crate::observe::step::Step;
-use crate::observe::{Application, Failure, Shell};
+use crate::observe::{Failure, Shell};
 use crate::settings;
 use Version::{New, Old};
 use catalogue::Kind as QuestionKind;
@@ -27,7 +26,6 @@ use invariants::release::Release;
 use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::rc::Rc;
-use std::time::Duration;
 
 const FAILS_AT_RESTART: &str = "; its first start works, and this is a restart on the data of that start";
 
@@ -251,11 +249,6 @@ pub(super) fn unaccepted(
     all
 }
 
-/// The longest that a job is taken to wait for its worker's next poll.
-fn slow_poll(application: &Application) -> Duration {
-    settings::within(&application.deployment) / 2
-}
-
 /// A slow poll may come at any point of its period.
 fn await_slow_polls(examiner: &mut Examiner, migrated: &Pass) {
     let late = migrated
@@ -263,7 +256,8 @@ fn await_slow_polls(examiner: &mut Examiner, migrated: &Pass) {
         .filter(|(_, got)| !got.is_unfinished && !got.waited.is_zero())
         .map(|(_, got)| got.waited);
     let application = &mut examiner.rig.application;
-    application.job_delay = late.max().map(|late| late.max(slow_poll(application))).unwrap_or_default();
+    application.job_delay =
+        late.max().map(|late| late.max(settings::within(&application.deployment) / 2)).unwrap_or_default();
 }
 
 /// Takes out of `book` the noise that would be blamed on the new version: alone, in its own `test`, or after the upgrade.
@@ -397,36 +391,7 @@ async fn install(
 }
 
 /// Runs the team's unchanged test on `disks`. A replay of the `old` recording has neither its assertions, nor the rows of each request.
-///
-/// A worker that now polls seldom may have come at once in the upgrade, by chance. So before a job's write counts as left out, the
-/// test runs once more, and waits for such a poll.
 async fn run_test(
-    rig: &mut rig::Rig,
-    disks: &Checkpoint,
-    shell: &Shell,
-    old: &Script,
-) -> Result<Option<Rc<Script>>, String> {
-    let lacks_job = |new: &Script| {
-        let writes = |path: &[Step]| path.iter().filter(|step| step.is_background && step.is_write).count();
-        old.exchanges.iter().zip(&new.exchanges).any(|(old, new)| writes(&new.path) < writes(&old.path))
-    };
-    let first = record_test(rig, disks, shell, old).await?;
-    let longer = slow_poll(&rig.application);
-    if rig.application.job_delay >= longer || !first.as_deref().is_some_and(lacks_job) {
-        return Ok(first);
-    }
-    let usual = std::mem::replace(&mut rig.application.job_delay, longer);
-    rig.traffic.borrow_mut().begin();
-    match record_test(rig, disks, shell, old).await {
-        Ok(Some(second)) if !lacks_job(&second) => Ok(Some(second)),
-        _ => {
-            rig.application.job_delay = usual;
-            Ok(first)
-        }
-    }
-}
-
-async fn record_test(
     rig: &mut rig::Rig,
     disks: &Checkpoint,
     shell: &Shell,
