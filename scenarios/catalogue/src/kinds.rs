@@ -399,7 +399,7 @@ kinds! {
         RolloutUnderLoad "under-load" [Rollouts] V0_9
             "Several clients send requests during the rollout.";
         MemberAway "away:WHEN" [Rollouts] V0_11
-            "A member of a cluster is away in the middle of the rollout, or after it.";
+            "A member of a cluster is away during the rollout, or after it.";
         MemberBack "back:MEMBER" [Rollouts] V0_11
             "A member of a cluster gets its old version again.";
         VersionsRace "race:SERVICE" [Rollouts, Races] V0_9
