@@ -566,6 +566,7 @@ mod tests {
             "position",
             "run",
             "spread",
+            "together",
             "up",
         ];
         for kind in crate::kinds::KINDS {

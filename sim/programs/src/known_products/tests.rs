@@ -21,7 +21,8 @@ fn an_image_is_known_by_its_name_without_registry_and_tag() {
 #[test]
 fn each_entrypoint_belongs_to_a_complete_product() {
     let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/known_products")).unwrap();
-    let scripts = files.map(|file| file.unwrap().path()).filter(|path| path.extension().unwrap() == "sh");
+    let scripts =
+        files.map(|file| file.unwrap().path()).filter(|path| path.extension() == Some("sh".as_ref()));
     let scripts: BTreeSet<String> = scripts.map(|path| std::fs::read_to_string(path).unwrap()).collect();
     let all = ALL.iter().filter(|product| !product.entrypoint.is_empty());
     assert!(scripts == all.map(|product| product.entrypoint.to_owned()).collect());
