@@ -1,6 +1,6 @@
 //! Plans a rollout from one version of a system to another, and back, whose steps wait for health and not for the clock.
 //!
-//! It is a [change](super::change) whose stops are the [turns] of an operator.
+//! It is a fault of the kind `change` whose stops are the [turns] of an operator.
 
 use super::change::{add_settings, ends, in_order, key};
 use crate::scenario::Change;

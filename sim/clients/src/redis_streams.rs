@@ -46,7 +46,11 @@ impl Broker for Connection {
     /// Redis delivers nothing again by itself: a consumer claims what has waited too long. Redis measures that by a wall
     /// clock that a fault may have set back, so after the faults, the consumer claims all that it has left.
     async fn fetch(&mut self) -> Result<Option<Delivery>, Trouble> {
-        let idle = if sim::fault::are_over() { 0 } else { REDELIVER_AFTER.as_millis() }.to_string();
+        #[cfg(not(live))]
+        let is_calm = sim::fault::are_over();
+        #[cfg(live)]
+        let is_calm = false;
+        let idle = if is_calm { 0 } else { REDELIVER_AFTER.as_millis() }.to_string();
         let claimed =
             self.0.values(&["XAUTOCLAIM", QUEUE, GROUP, CONSUMER, &idle, "0", "COUNT", "1"]).await?;
         if let Some(delivery) = delivery(&claimed, true) {
