@@ -1,7 +1,7 @@
 //! Rehearses the change of a cluster, or of another system whose load isn't HTTP.
 //!
 //! One run replaces the changed nodes one by one, takes a member away in the middle and afterwards, and rolls back. If a stage
-//! shows [harm](course), the old version takes the same steps without a change, and only what it doesn't show counts.
+//! shows harm, the old version takes the same steps without a change, and only what it doesn't show counts.
 
 mod course;
 mod verdict;
