@@ -45,7 +45,7 @@ pub enum ReferencePage {
 }
 
 /// `check`.
-#[derive(Debug, Args)]
+#[derive(Debug, Args, Default)]
 pub struct CheckArgs {
     /// Scenario, plan or review files
     #[arg(required_unless_present_any = ["explain", "about"])]

@@ -171,6 +171,7 @@ fn link(text: &str) -> Result<(String, String), String> {
 
 /// `export`.
 #[derive(Debug, Args)]
+#[non_exhaustive]
 pub struct ExportArgs {
     /// A stored run, best a shrunk one: its folder, name, the start of its name, or `latest`
     #[arg(value_name = "RUN")]
