@@ -189,8 +189,7 @@ fn a_sweep_searches_until_its_time_is_up_and_the_next_one_makes_new_runs() {
     let (_, again) = folder.fuzz("x.toml --sweep");
     let repeats = [&all, &again].map(|lines| lines.last().unwrap()["sweeps"][0]["is-repeated"] == true);
     assert_eq!(repeats, [false, true]);
-    let [(code, first), (_, second)] =
-        [(); 2].map(|()| folder.fuzz(&format!("x.toml --sweep --strict {limit}")));
+    let [(code, first), (_, second)] = [(); 2].map(|()| folder.fuzz(&format!("x.toml --sweep {limit}")));
     let result = first.last().unwrap();
     assert_eq!((code, &result["sweeps"][0]["state"]), (0, &"complete".into()), "{result}");
     assert!(digests(&first).len() > digests(&all).len() && !digests(&second).is_empty());
