@@ -164,6 +164,21 @@ pub fn drawn(plan: &Plan, stack: &dyn Stack) -> Vec<Drawn> {
     choices(plan, stack).iter().flat_map(of).collect()
 }
 
+/// `plan`, as if it had drawn the operations, options and limits that its scenario names. So shrinking takes those back too.
+pub(crate) fn as_drawn(mut plan: Plan, stack: &dyn Stack) -> Plan {
+    for choice in stack.choices(&plan.settings) {
+        let Choice::SomeOf { setting, words } = &choice else { continue };
+        let plain = plain(&choice, stack);
+        if let Some(value) = plan.settings.get_mut(setting).filter(|value| **value != plain) {
+            if value.trim() == "all" {
+                *value = words.join(" ");
+            }
+            plan.usual.insert(setting.clone(), plain);
+        }
+    }
+    plan
+}
+
 /// What is left to draw for a plan.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Open {

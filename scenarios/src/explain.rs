@@ -278,7 +278,7 @@ impl Asker<'_> {
     }
 
     fn answer(&self, plan: &Plan, fresh_chance: Option<FreshChance>) -> Option<Outcome> {
-        if fresh_chance.is_none() && self.known.of(plan) == Some(true) {
+        if fresh_chance.is_none() && self.known.holds(plan) {
             return Some(Outcome::Holds);
         }
         if self.pace.is_over() {

@@ -13,7 +13,9 @@
 mod control;
 mod early;
 mod ends;
+mod first;
 mod gates;
+mod hurry;
 mod pace;
 mod passes;
 pub(crate) mod stalls;
@@ -28,20 +30,20 @@ pub(crate) use passes::{one_target_each, requests, with_duration, with_operation
 pub(crate) use tester::{Answer, Outcome};
 
 use control::Control;
+use first::{First, Seen};
 use tester::Tester;
 
-use crate::damage::{Damage, Dating};
+use crate::damage::Damage;
 use crate::error::ScenarioError;
 use crate::expectation::{Expectation, Judgement};
 use crate::requests::Failed;
 use crate::runner::{Options, RunReport};
-use crate::sandbox::{Budget, Cut, Ending};
+use crate::sandbox::{Budget, Cut};
 use crate::store::{Broken, Store, plain, write_file};
 use crate::trunk::Trunks;
-use crate::{aims, boot, describe, plan_file};
+use crate::{aims, boot, describe, draws, plan_file};
 use invariants::Verdict;
 use serde::Serialize;
-use sim::history::Observer;
 use sim::plan::Plan;
 use sim::stack::Stack;
 use std::fmt::Write as _;
@@ -66,6 +68,8 @@ const LOSSES: [&str; 6] = [
 pub struct ShrinkOptions {
     /// Fingerprint or law of the violation to keep; by default the one that the plan must show, otherwise the run's gravest.
     pub fingerprint: Option<String>,
+    /// The violations of an earlier run of the plan. They may save repeating that run to its end.
+    pub known: Vec<Broken>,
     /// The plan of the same scenario and seed without its variant.
     pub without_variant: Option<Plan>,
     /// Number of parallel runs.
@@ -86,6 +90,7 @@ impl Default for ShrinkOptions {
     fn default() -> Self {
         Self {
             fingerprint: None,
+            known: Vec::new(),
             without_variant: None,
             jobs: 1,
             runs_max: 400,
@@ -221,23 +226,18 @@ pub fn shrink(
     let (reached, worked, trunks) = (OnceLock::new(), AtomicU64::new(0), Trunks::new(options.jobs));
     let pace =
         Pace::new(options.budget, options.time_limit, stop).noting(&reached, &worked).branching(&trunks);
-    let (mut failed, tried, dating, starts) = <(Failed, aims::Tried, Dating, gates::Starts)>::default();
-    let observers = vec![
-        Box::new(failed.clone()) as _,
-        Box::new(tried.clone()) as _,
-        Box::new(dating.clone()) as _,
-        Box::new(starts.clone()) as _,
-    ];
-    let (broken, verdict, first) = first_failure(plan, stack, options, pace, observers)?;
+    let whole = plan;
+    let First { plan, broken, verdict, report: first, seen } = First::of(whole, stack, options, pace)?;
+    let (plan, Seen { mut failed, tried, dating, starts }) = (&plan, seen);
     let tried = tried.before(broken.at_ns);
-    let before = Size::of(aims::with(plan, &tried).as_ref().unwrap_or(plan));
+    let before = Size::of(aims::with(whole, &tried).as_ref().unwrap_or(whole));
     events(&Event::Begun { broken: &broken, size: before });
     let is_worded = options.fingerprint.as_ref() == Some(&broken.fingerprint);
-    let answer = Answer::to(&broken, verdict).in_any_shape(plan.is_programs() && !is_worded);
+    let answer = Answer::to(&broken, verdict).in_plan(plan, is_worded);
     let damage = dating.take().damage(&broken, first.outage);
     let (short, early_runs) = begin(plan, &starts, &broken, damage.as_ref(), &answer, stack, pace);
     let (holds_without_faults, control, short) = controlled(plan, short, &answer, stack, pace, options.jobs);
-    if short != *plan {
+    if short != *whole {
         events(&Event::Smaller { what: "the run's end", size: Size::of(&short), runs: 1 + early_runs });
     }
     if let Some(holds) = holds_without_faults {
@@ -258,6 +258,9 @@ pub fn shrink(
     let mut smallest = passes::shorten(begin, &broken, &tried, &mut tester, events);
     smallest = stalls::fewest(smallest, (stack, pace), &mut tester, events);
     tester.control_settings(&smallest);
+    if passes::is_of_servers(&smallest, &broken) {
+        smallest = draws::as_drawn(smallest, stack.as_ref());
+    }
     smallest = rounds(smallest, &broken, &mut tester, events);
     let (limit, runs) = (reached.get().copied(), tester.runs());
     let complete = !tester.is_spent() && limit.is_none();
@@ -267,9 +270,10 @@ pub fn shrink(
     let report = if smallest == *plan && (is_stopped || options.store.is_none()) {
         first
     } else {
-        if !is_stopped && smallest != *plan {
-            let shown = trunks.run(&smallest, stack, Options::default())?;
-            only_expect(&mut smallest, &broken.invariant, &shown);
+        if !is_stopped && smallest != *whole {
+            only_expect(&mut smallest, &broken.invariant, |plan| {
+                trunks.run(plan, stack, Options::default())
+            })?;
         }
         failed = Failed::default();
         let (store, observers) = (options.store.as_ref(), vec![Box::new(failed.clone()) as _]);
@@ -310,7 +314,7 @@ fn begin(
     stack: &Arc<dyn Stack>,
     pace: Pace<'_>,
 ) -> (Option<Plan>, u32) {
-    if answer.has_any_shape() && !aims::are_set(plan) {
+    if answer.has_no_excuse() && !aims::are_set(plan) {
         return begin_with_ends(plan, starts, broken, damage, (answer, stack, pace));
     }
     let (short, runs) = if plan.boot().is_some() {
@@ -337,7 +341,7 @@ fn begin(
     (short.or(booted), runs + more)
 }
 
-/// The same for a law about data. Its end is cut first, since that keeps the rest of the run as it was.
+/// The same for wrong data or a crash. Its end is cut first, since that keeps the rest of the run as it was.
 fn begin_with_ends(
     plan: &Plan,
     starts: &gates::Starts,
@@ -379,15 +383,16 @@ fn controlled(
         let holds = calm.and_then(|calm| control.holds(&calm, stack, pace));
         (holds.or((had_faults && plan.faults.is_empty()).then_some(false)), control, plan)
     };
-    // One that fails without its faults may only be too short, unless it has lost data.
-    let short = short.map(controlled).filter(|(holds, ..)| *holds != Some(false) || answer.has_any_shape());
+    // One that fails without its faults may only be too short, unless it has no excuse.
+    let short = short.map(controlled).filter(|(holds, ..)| *holds != Some(false) || answer.has_no_excuse());
     short.unwrap_or_else(|| controlled(plan.clone()))
 }
 
 /// Repeats all reductions until none helps, or runs or time are spent.
 fn rounds(mut plan: Plan, broken: &Broken, tester: &mut Tester<'_>, events: &dyn Fn(&Event<'_>)) -> Plan {
+    let mut is_first = true;
     loop {
-        let round = passes::round(&plan, broken, tester, events);
+        let round = passes::round(&plan, broken, std::mem::take(&mut is_first), tester, events);
         if round == plan || tester.is_spent() {
             return round;
         }
@@ -397,16 +402,22 @@ fn rounds(mut plan: Plan, broken: &Broken, tester: &mut Tester<'_>, events: &dyn
 
 /// What is left of a plan that had to break several laws breaks the one that was kept; the others may hold now, and may be broken
 /// where that one is meant to be.
-fn only_expect(plan: &mut Plan, law: &str, shown: &RunReport) {
+fn only_expect(
+    plan: &mut Plan,
+    law: &str,
+    run: impl FnOnce(&Plan) -> Result<RunReport, ScenarioError>,
+) -> Result<(), ScenarioError> {
+    let is_meant = Expectation::of_plan(plan.expect.get(law)).allows(Verdict::Violated);
+    let shown = is_meant.then(|| run(plan)).transpose()?;
     for (_, expected) in plan.expect.iter_mut().filter(|(name, _)| *name != law) {
         *expected = Expectation::of_plan(Some(expected)).relaxed().to_string();
     }
-    if Expectation::of_plan(plan.expect.get(law)).allows(Verdict::Violated) {
-        let others = shown.laws.iter().filter(|one| one.judgement == Judgement::Unexpected);
-        for other in others.filter(|other| other.law.name != law) {
-            plan.expect.insert(other.law.name.to_owned(), "held | violated".to_owned());
-        }
+    let others =
+        shown.iter().flat_map(|shown| &shown.laws).filter(|one| one.judgement == Judgement::Unexpected);
+    for other in others.filter(|other| other.law.name != law) {
+        plan.expect.insert(other.law.name.to_owned(), "held | violated".to_owned());
     }
+    Ok(())
 }
 
 /// The requested violation of `plan`, with its verdict. By default the one that the plan must show, otherwise the first
@@ -424,42 +435,7 @@ pub fn failure(
 ) -> Result<(Broken, Verdict), ShrinkError> {
     let go = AtomicBool::new(false);
     let pace = Pace::new(options.budget, options.time_limit, &go);
-    first_failure(plan, stack, options, pace, Vec::new()).map(|(broken, verdict, _)| (broken, verdict))
-}
-
-fn first_failure(
-    plan: &Plan,
-    stack: &Arc<dyn Stack>,
-    options: &ShrinkOptions,
-    pace: Pace<'_>,
-    observers: Vec<Box<dyn Observer>>,
-) -> Result<(Broken, Verdict, RunReport), ShrinkError> {
-    let report = match pace.whole(plan, stack, observers)? {
-        Ending::Ended(report) => report,
-        Ending::CutOff(_) if pace.is_over() => return Err(ShrinkError::Late),
-        Ending::CutOff(cut) => return Err(ShrinkError::CutOff(cut.to_string())),
-        Ending::Bug(message) => return Err(ShrinkError::CutOff(format!("hogwash has a bug: {message}"))),
-    };
-    let mut broken = report.broken();
-    if broken.is_empty() {
-        return Err(ShrinkError::Held);
-    }
-    if let Some(asked) = &options.fingerprint {
-        let there: Vec<String> = broken.iter().map(|one| format!("`{}`", one.fingerprint)).collect();
-        broken.retain(|one| one.fingerprint == *asked || one.invariant == *asked);
-        if broken.is_empty() {
-            return Err(ShrinkError::Other { asked: asked.clone(), there: there.join(", ") });
-        }
-    }
-    let law = |broken: &Broken| report.laws.iter().find(|law| law.law.name == broken.invariant);
-    let rank = |broken: &Broken| {
-        let law = law(broken).expect("its law said so");
-        let must_break = law.expected.allows(Verdict::Violated) && !law.expected.allows(Verdict::Held);
-        (!must_break, law.judgement != Judgement::Unexpected, !LOSSES.contains(&broken.shape.as_str()))
-    };
-    let broken = broken.into_iter().min_by_key(rank).expect("there is one");
-    let verdict = law(&broken).expect("its law said so").finding.verdict;
-    Ok((broken, verdict, *report))
+    first::failure(plan, stack, options, pace, Vec::new()).map(|(broken, verdict, _)| (broken, verdict))
 }
 
 /// Writes the plan to `folder` as a regression to commit. The file is named after scenario and violation, and

@@ -3,10 +3,11 @@
 //! A twin lacks one fault or request, or has one fault later. Until then it is the same run. What only the failing run executes or
 //! logs is a suspect, and no proof: a missing check is in code that both run.
 //!
-//! A twin may have nothing left for the law to judge. Each of the last four faults and requests is taken away in turn, and the
-//! last one without which the law isn't violated is the decisive step. If that is a fault, it is also delayed by 1 ms, 20 ms,
+//! A twin may have nothing left for the law to judge. Each of the last few faults and requests is taken away in turn, and
+//! the last one without which the law isn't violated is the decisive step. If that is a fault, it is also delayed by 1 ms, 20 ms,
 //! 200 ms and 2 s. The first delay that passes gives the nearest twin.
 
+mod interrupted;
 mod steps;
 mod suspects;
 mod traced;
@@ -33,8 +34,8 @@ const VERSION: u32 = 1;
 const FILE: &str = "twin.json";
 /// The delays that are tried for the decisive fault.
 const DELAYS_NS: [u64; 4] = [1_000_000, 20_000_000, 200_000_000, 2_000_000_000];
-/// The number of last steps that are taken away, one at a time.
-const STEPS_MOST: usize = 4;
+/// The function that a fault interrupts follows this many of those that only the failing run executes.
+const INTERRUPTED_AFTER: usize = 2;
 
 /// What a failing run has, and its passing twins lack.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,7 +57,7 @@ pub struct Comparison {
     pub harmful_after_ns: Option<u64>,
     /// The number of passing twins that were compared.
     pub twins: usize,
-    /// The functions with lines that the nearest twin doesn't execute, the likeliest first.
+    /// The functions with lines that a twin doesn't execute, and the one that a fault interrupts. The likeliest come first.
     pub functions: Vec<Function>,
     /// The kinds of line that its twins don't log, the earliest first.
     pub logged: Vec<Logged>,
@@ -84,17 +85,20 @@ pub fn compare(
     let failing = tracer.failing(plan, &shrunk.report.digest, &mut found.gaps)?;
     // A later step can make an earlier answer wrong, so each that shrinking has had to keep counts.
     let until_ns = if shrunk.complete { plan.duration_ns.max(broken.at_ns) } else { broken.at_ns };
-    let edits = steps::last(plan, &failing.events, until_ns, STEPS_MOST);
+    let edits = steps::last(plan, &failing.events, until_ns);
     let mut twins = Vec::new();
     for edit in &edits {
-        let twin = tracer.twin(&edit.without(plan), &failing);
+        // Until its step, a twin runs what the failing run does.
+        let from_ns = edit.step.at_ns;
+        let without = edit.without(plan);
+        let twin = tracer.twin(&without, &failing, from_ns, false).inspect(|_| shrunk.answers.add(&without));
         if twin.is_some() && found.decisive.is_none() {
             found.decisive = Some(edit.step.clone());
             let holds = |plan: &Plan| {
                 Answer::to(broken, *verdict).outcome(plan, stack, pace).map(|it| it == Outcome::Holds)
             };
-            twins
-                .extend(later(plan, edit, holds, &mut found).and_then(|later| tracer.twin(&later, &failing)));
+            let later = later(plan, edit, holds, &mut found);
+            twins.extend(later.and_then(|later| tracer.twin(&later, &failing, from_ns, true)));
         }
         twins.extend(twin);
     }
@@ -134,10 +138,22 @@ impl Comparison {
     fn add_suspects(&mut self, shrunk: &Shrunk, failing: &Traced, twins: &[Traced]) {
         let plan = &shrunk.plan;
         self.twins = twins.len();
-        self.functions = suspects::functions(plan, failing, twins);
+        self.functions = suspects::after(plan, failing, twins);
         if self.harmless_after_ns.is_none() {
-            // The nearest twin lacks a whole step, such as a restart. What that runs in a passing twin too is no suspect.
-            self.functions.retain(|function| function.lacking == twins.len());
+            // The nearest twin lacks a whole step, such as a restart. What that runs in all other twins too is no suspect.
+            self.functions.retain(|function| function.lacking >= twins.len().min(2));
+            // That step may only reveal what an earlier one has done.
+            let later = std::mem::take(&mut self.functions);
+            self.functions = suspects::in_turn(later, suspects::before(plan, failing, twins));
+        }
+        let later = twins.first().zip(self.harmless_after_ns);
+        let interrupted = self.decisive.as_ref().and_then(|step| interrupted::function(plan, failing, later, step));
+        if let Some(function) = interrupted {
+            let is_listed = |one: &Function| (&one.name, &one.file) == (&function.name, &function.file);
+            if !self.functions.iter().take(INTERRUPTED_AFTER).any(is_listed) {
+                self.functions.retain(|one| !is_listed(one));
+                self.functions.insert(self.functions.len().min(INTERRUPTED_AFTER), function);
+            }
         }
         self.logged = suspects::logged(plan, failing, twins);
         if self.logged.is_empty() && self.harmless_after_ns.is_some() {

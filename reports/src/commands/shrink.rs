@@ -39,6 +39,7 @@ pub(crate) fn shrink(program: &Program, arguments: &ShrinkArgs) -> Result<Exit> 
     let limit = (arguments.time_limit < u64::MAX).then(|| Duration::from_nanos(arguments.time_limit));
     let options = ShrinkOptions {
         fingerprint: arguments.fingerprint.clone(),
+        known: recorded.run.as_ref().map(|(_, summary)| summary.violations.clone()).unwrap_or_default(),
         without_variant: variant.as_ref().map(|variant| variant.base.clone()),
         jobs: program.jobs(arguments.jobs),
         // Twins take longer than the rest of an explanation.

@@ -47,12 +47,16 @@ pub(crate) fn details(comparison: &Comparison, is_whole: bool) -> Vec<Block> {
     }
     let function = |one: &Function| {
         let others = match twins - one.lacking {
+            _ if one.is_interrupted => ", which is writing when the fault comes".to_owned(),
             0 => String::new(),
             count => format!(", also run by {} of {}", count, counted(*twins, "twin")),
         };
         Row::of([moment(one.at_ns), one.node.clone(), format!("{}{others}", place(one))])
     };
-    let title = "suspects: code that the nearest passing twin doesn't run";
+    let title = match functions.iter().any(|one| one.is_interrupted) {
+        true => "suspects: code that a passing twin doesn't run, or that the fault interrupts",
+        false => "suspects: code that a passing twin doesn't run",
+    };
     blocks.extend(listed(title, "function", functions.iter().map(function).collect(), is_whole));
     if functions.is_empty() && *twins > 0 && gaps.is_empty() {
         blocks.push(Block::Text("no code is a suspect, since passing twins run all of it too".to_owned()));

@@ -191,6 +191,8 @@ fn shrinking_names_the_function_that_only_the_failing_run_executes() {
         [Some("load"), Some("begin_anew")],
         "{twin}"
     );
+    assert_eq!(twin["functions"][2]["name"], "save", "{twin}");
+    assert_eq!(twin["functions"][2]["is-interrupted"], true, "{twin}");
     assert_eq!(twin["logged"][0]["line"], "warning: the file is empty", "{twin}");
     assert!(twin["calls"][0]["stack"][0].as_str().unwrap().starts_with("save "), "{twin}");
     // Tracing has kept the history.

@@ -100,8 +100,11 @@ fn of_role(role: &str, plan: &Plan, base: &Plan) -> Vec<String> {
     changes
 }
 
-/// Changes of the load, if any.
+/// Changes of the load, if any. For chosen requests to programs, they only say when each comes.
 pub(super) fn load(plan: &Plan) -> Option<String> {
+    if plan.is_programs() && plan.workload.only.is_some() {
+        return None;
+    }
     let rate = |rate_per_s: f64| format!("{}/s", (rate_per_s * 10.0).round() / 10.0);
     let steps: Vec<String> = plan
         .workload

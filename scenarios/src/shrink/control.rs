@@ -10,7 +10,7 @@ use sim::fault::Fault;
 use sim::history::{Event, Fact, Observer};
 use sim::plan::Plan;
 use sim::stack::Stack;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -186,13 +186,13 @@ impl Control {
         Some(self.ending(plan, stack, pace)?.passed().is_some())
     }
 
-    pub(super) fn into_answers(self) -> Answers {
+    /// `answers`, with those of the control runs.
+    pub(super) fn added_to(self, answers: Answers) -> Answers {
         let made = self.made.into_inner().unwrap_or_else(PoisonError::into_inner);
-        Answers(
-            made.into_iter()
-                .filter_map(|(question, ending)| Some((question, ending?.passed().is_some())))
-                .collect(),
-        )
+        let kept =
+            made.into_iter().filter(|(_, ending)| ending.is_some_and(|ending| ending.passed().is_some()));
+        answers.all().extend(kept.map(|(question, _)| question));
+        answers
     }
 
     /// Number of control runs.
@@ -205,13 +205,21 @@ impl Control {
     }
 }
 
-/// Whether plans keep the law, as far as control runs found out.
+/// The plans that have kept the law, so that an explanation needn't run them again.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Answers(BTreeMap<String, bool>);
+pub(crate) struct Answers(Arc<Mutex<BTreeSet<String>>>);
 
 impl Answers {
-    pub(crate) fn of(&self, plan: &Plan) -> Option<bool> {
-        self.0.get(&question(plan)).copied()
+    pub(crate) fn holds(&self, plan: &Plan) -> bool {
+        self.all().contains(&question(plan))
+    }
+
+    pub(crate) fn add(&self, plan: &Plan) {
+        self.all().insert(question(plan));
+    }
+
+    fn all(&self) -> std::sync::MutexGuard<'_, BTreeSet<String>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

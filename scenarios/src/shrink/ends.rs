@@ -12,7 +12,9 @@
 
 use super::pace::Pace;
 use super::passes::until;
+use super::tester::has_no_excuse;
 use super::{Answer, Outcome};
+use crate::aims;
 use crate::store::Broken;
 use sim::plan::Plan;
 use sim::stack::Stack;
@@ -21,6 +23,20 @@ use std::sync::Arc;
 const MILLISECOND: u64 = 1_000_000;
 /// Beside the starts of faults, halving tries the ends of this many equal parts of the run.
 const PARTS: u64 = 8;
+
+/// `plan`, ended just after `at_ns`.
+fn shown(plan: &Plan, at_ns: u64) -> Plan {
+    until(plan, (at_ns + 1).next_multiple_of(100 * MILLISECOND).min(plan.duration_ns))
+}
+
+/// `plan` until its first `known` violation, if these are of one law and the rest of its run can't matter.
+pub(super) fn until_known(plan: &Plan, known: &[Broken]) -> Option<Plan> {
+    let first = known.iter().min_by_key(|one| one.at_ns)?;
+    let is_certain = known.iter().all(|one| one.invariant == first.invariant)
+        && has_no_excuse(plan, &first.invariant)
+        && !aims::are_set(plan);
+    is_certain.then(|| shown(plan, first.at_ns)).filter(|shown| shown.duration_ns < plan.duration_ns)
+}
 
 /// The plan that ends as early as still fails, and without its faults if it needs none. `starts_ns` are the times at which those
 /// began. Also returns the number of plans that were tried.
@@ -35,8 +51,7 @@ pub(super) fn earliest(
         runs += 1;
         !pace.is_over() && answer.outcome(plan, stack, pace) == Some(Outcome::Same)
     };
-    let shown_ns = (broken.at_ns + 1).next_multiple_of(100 * MILLISECOND);
-    let shown = until(plan, shown_ns.min(plan.duration_ns));
+    let shown = shown(plan, broken.at_ns);
     let calm = Plan { faults: Vec::new(), ..shown.clone() };
     // The law may need what follows its evidence.
     let (mut failing, starts_ns) = match () {

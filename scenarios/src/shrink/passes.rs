@@ -1,12 +1,14 @@
 //! The reductions, in order.
 
+use super::hurry::hurried;
+use super::tester::has_no_excuse;
 use super::{Event, Size, Tester};
 use crate::draws::{self, Drawn};
 use crate::kinds::{FieldKind, Hits};
 use crate::planner::{inject_of, names_of, take_apart};
 use crate::store::Broken;
 use crate::{aims, usual};
-use invariants::service;
+use invariants::{recovers, service};
 use sim::duration_text;
 use sim::fault::{Fault, Inject, Member, WHERE_IT_HAPPENED};
 use sim::history::Id;
@@ -19,8 +21,10 @@ const SECOND: u64 = 1_000 * MILLISECOND;
 
 /// Longer lists aren't tried item by item, since that takes too many runs.
 const PARTS_MAX: usize = 16;
-/// The same for a law about data, whose plans need no control runs.
-const PARTS_OF_DATA_MAX: usize = 32;
+/// The same for plans that need no control runs.
+const PARTS_UNCONTROLLED_MAX: usize = 32;
+/// A list of up to this many items is tried item by item at once.
+const FEW: usize = 4;
 
 /// A share of fewer requests than this is an accident of one of them.
 const SHARE_OF_MIN: usize = 10;
@@ -52,6 +56,15 @@ struct Shrinking<'a, 'b> {
     events: &'a dyn Fn(&Event<'_>),
     /// The fewest requests that still say something.
     operations_min: usize,
+}
+
+/// Items of a list that are removed together.
+struct Piece<T> {
+    items: Vec<T>,
+    /// The number of the part that it was cut from.
+    whole: usize,
+    /// Whether it is less than that part, which was needed.
+    is_open: bool,
 }
 
 /// The plan without its variant, if that fails in the same way.
@@ -93,10 +106,17 @@ pub(super) fn shorten(
     shrinking.plan
 }
 
-/// Tries every reduction once.
+/// Whether `broken` is a bug of servers that doesn't depend on how much they are asked: wrong data, a crash, or a hang.
+pub(super) fn is_of_servers(plan: &Plan, broken: &Broken) -> bool {
+    has_no_excuse(plan, &broken.invariant)
+        || plan.is_programs() && plan.workload.clients > 0 && broken.invariant == recovers::LAW.name
+}
+
+/// Tries every reduction once. Runs of servers are dear, so unless it `is_first`, it only removes their faults, draws and requests.
 pub(super) fn round(
     plan: &Plan,
     broken: &Broken,
+    is_first: bool,
     tester: &mut Tester<'_>,
     events: &dyn Fn(&Event<'_>),
 ) -> Plan {
@@ -110,17 +130,30 @@ pub(super) fn round(
         shrinking.ordinary();
         return shrinking.plan;
     }
+    let is_of_servers = is_of_servers(plan, broken);
+    if is_of_servers && !is_first {
+        shrinking.faults();
+        shrinking.draws();
+        shrinking.operations();
+        shrinking.length();
+        return shrinking.plan;
+    }
     if plan.is_programs() && plan.faults.len() > 1 {
         // Time may be up after a few runs of programs, and their faults explain most.
         shrinking.faults();
     }
-    shrinking.draws();
+    shrinking.replicas();
     // Few requests, little time and few nodes make every later run a fast one, so they come first.
     shrinking.guess_operations(&broken.ids);
+    let is_hurried =
+        is_of_servers && shrinking.take("quiet times", hurried(&shrinking.plan).into_iter().collect());
+    shrinking.draws();
     shrinking.length();
     shrinking.faults();
     shrinking.settings();
-    shrinking.steps();
+    if !is_hurried {
+        shrinking.steps();
+    }
     shrinking.nodes();
     shrinking.operations();
     shrinking.length();
@@ -145,48 +178,53 @@ impl Shrinking<'_, '_> {
 
     /// Keeps as few `items` as still fail: tries none, then without each half, each quarter and so on.
     /// `build` returns the plan with the kept items, if possible.
-    fn minimize<T: Clone>(
-        &mut self,
-        what: &str,
-        mut items: Vec<T>,
-        build: impl Fn(&Plan, &[T]) -> Option<Plan>,
-    ) {
+    fn minimize<T: Clone>(&mut self, what: &str, items: Vec<T>, build: impl Fn(&Plan, &[T]) -> Option<Plan>) {
         let none = build(&self.plan, &[]);
         if items.is_empty() || none.is_some_and(|plan| self.take(what, vec![plan])) {
             return;
         }
-        let parts_max = if self.tester.takes_any_shape() { PARTS_OF_DATA_MAX } else { PARTS_MAX };
-        let mut size = items.len().div_ceil(2);
-        while items.len() >= 2 {
-            self.sweep(what, &mut items, size, &build);
-            let finer = (size / 2).max(1);
-            if size == 1 || items.len().div_ceil(finer) > parts_max {
+        let parts_max = if self.tester.has_no_excuse() { PARTS_UNCONTROLLED_MAX } else { PARTS_MAX };
+        let mut parts = vec![items];
+        while parts.iter().any(|part| part.len() > 1) {
+            let is_few = parts.iter().map(Vec::len).sum::<usize>() <= FEW;
+            let mut pieces = Vec::new();
+            for (whole, part) in parts.iter().enumerate() {
+                let size = if is_few { 1 } else { part.len().div_ceil(2) };
+                let piece = |items: &[T]| Piece { items: items.to_vec(), whole, is_open: part.len() > 1 };
+                pieces.extend(part.chunks(size).map(piece));
+            }
+            if pieces.iter().filter(|piece| piece.is_open).count() > parts_max {
                 return;
             }
-            size = finer;
+            self.sweep(what, &mut pieces, &build);
+            parts = pieces.into_iter().map(|piece| piece.items).collect();
         }
     }
 
-    /// Removes each part of `size` items that isn't needed.
+    /// Removes each of the open `pieces` that isn't needed.
     fn sweep<T: Clone>(
         &mut self,
         what: &str,
-        items: &mut Vec<T>,
-        size: usize,
+        pieces: &mut Vec<Piece<T>>,
         build: &impl Fn(&Plan, &[T]) -> Option<Plan>,
     ) {
         let mut from = 0;
-        while from < items.len() && items.len() >= 2 {
-            let starts: Vec<usize> = (from..items.len()).step_by(size).collect();
-            let without = |start: &usize| {
-                let kept = [&items[..*start], &items[(start + size).min(items.len())..]].concat();
-                (!kept.is_empty()).then(|| build(&self.plan, &kept)).flatten().map(|plan| (*start, plan))
+        loop {
+            // The last piece of a part that was needed is needed too.
+            let has_sibling =
+                |piece: &Piece<T>| pieces.iter().filter(|one| one.whole == piece.whole).count() > 1;
+            let open =
+                (from..pieces.len()).filter(|index| pieces[*index].is_open && has_sibling(&pieces[*index]));
+            let without = |index: usize| {
+                let others = pieces[..index].iter().chain(&pieces[index + 1..]);
+                let kept = Vec::from_iter(others.flat_map(|piece| piece.items.iter().cloned()));
+                Some((index, build(&self.plan, &kept)?))
             };
-            let (starts, plans): (Vec<usize>, Vec<Plan>) = starts.iter().filter_map(without).unzip();
+            let (indexes, mut plans): (Vec<usize>, Vec<Plan>) = open.filter_map(without).unzip();
             let Some(place) = self.tester.first(&plans) else { return };
-            from = starts[place];
-            items.drain(from..(from + size).min(items.len()));
-            self.plan = plans.into_iter().nth(place).expect("it is one of them");
+            from = indexes[place];
+            pieces.remove(from);
+            self.plan = plans.swap_remove(place);
             let size = Size::of(&self.plan);
             (self.events)(&Event::Smaller { what, size, runs: self.tester.runs() });
         }
@@ -210,7 +248,12 @@ impl Shrinking<'_, '_> {
     }
 
     fn operations(&mut self) {
-        let (all, least) = (operations(&self.plan), self.operations_min);
+        let (mut all, least) = (Vec::from_iter(requests(&self.plan)), self.operations_min);
+        if self.plan.is_programs() {
+            // A server's bug needs the requests of a moment rather than those of a client.
+            all.sort_by_key(|request| request.at_ns);
+        }
+        let all = Vec::from_iter(all.into_iter().map(|request| request.id));
         // Where the load matters, a few requests less explain nothing.
         let most = if least > 0 { all.len() / 4 * 3 } else { all.len() };
         self.minimize("requests", all, |plan, kept| {
@@ -229,7 +272,7 @@ impl Shrinking<'_, '_> {
         self.take("changes of the load", vec![even]);
     }
 
-    /// For each fault: fewer targets, weaker, shorter.
+    /// For each fault: fewer targets, milder, shorter.
     fn weaken(&mut self) {
         for index in 0..self.plan.faults.len() {
             let (kind, fields) = take_apart(&self.plan.faults[index].inject);
@@ -242,11 +285,21 @@ impl Shrinking<'_, '_> {
                     (!kept.is_empty()).then(|| with_field(plan, index, side, kept.to_vec().into()))
                 });
             }
+            self.take("a fault's loss of power", self.crash_for_power_loss(index).into_iter().collect());
             for field in kind.fields.iter().filter(|field| MILDER_IF_LESS.contains(&field.name)) {
                 while self.take("a fault's strength", self.weaker(index, field.name, field.kind)) {}
             }
             while self.take("a fault's length", self.shorter(index)) {}
         }
+    }
+
+    /// A bug of a server that a mere kill shows has nothing to do with what is synced.
+    fn crash_for_power_loss(&self, index: usize) -> Option<Plan> {
+        let mut plan = self.plan.clone();
+        let fault = &mut plan.faults[index];
+        let Inject::PowerLoss(nodes) = &fault.inject else { return None };
+        fault.inject = Inject::Crash(nodes.clone());
+        (self.tester.has_no_excuse() && fault.shared.is_none()).then_some(plan)
     }
 
     fn weaker(&self, index: usize, name: &str, kind: FieldKind) -> Vec<Plan> {
@@ -283,7 +336,19 @@ impl Shrinking<'_, '_> {
         self.take("clients", vec![fewer]);
     }
 
-    /// A role goes or stays whole: with fewer replicas, the run would fail for want of them, and tell nothing about what they
+    /// Tries one node of each role, if a server's bug needs no fault. Then nothing fails for want of replicas.
+    fn replicas(&mut self) {
+        if !self.tester.has_no_excuse() || !self.plan.faults.is_empty() {
+            return;
+        }
+        let (mut kept, mut roles) = (self.plan.nodes.clone(), BTreeSet::new());
+        kept.retain(|node| node.is_client() || roles.insert(node.role.clone()));
+        if self.take("replicas", with_nodes(&self.plan, &kept).into_iter().collect()) {
+            self.tester.control_settings(&self.plan);
+        }
+    }
+
+    /// A role goes or stays whole: with fewer replicas, a fault would break the run for want of them, and tell nothing about what they
     /// share. Only clients are alike.
     fn nodes(&mut self) {
         if !self.tester.is_controlled() {
@@ -292,7 +357,7 @@ impl Shrinking<'_, '_> {
         }
         let roles: BTreeSet<String> = self.plan.nodes.iter().map(|node| node.role.clone()).collect();
         let has_one_client = self.plan.nodes.iter().filter(|node| node.is_client()).count() == 1;
-        if self.tester.takes_any_shape() && roles.len() == 2 && has_one_client {
+        if self.tester.has_no_excuse() && roles.len() == 2 && has_one_client {
             // Data needs a server and a client.
             return;
         }

@@ -5,7 +5,7 @@ use super::pace::Pace;
 use crate::runner::RunReport;
 use crate::sandbox::Sandbox;
 use crate::store::{Broken, plan_digest};
-use invariants::{Verdict, delivery, isolation, linearizable, order, recovers, store};
+use invariants::{Verdict, delivery, isolation, linearizable, order, processes, recovers, store};
 use sim::plan::Plan;
 use sim::stack::Stack;
 use sim::world::FreshChance;
@@ -21,6 +21,11 @@ pub fn is_about_data(law: &str) -> bool {
     ABOUT_DATA.contains(&law)
 }
 
+/// Whether a violation of `law` counts whatever is taken from `plan`. A program without clients may be a test, which fails on purpose.
+pub(super) fn has_no_excuse(plan: &Plan, law: &str) -> bool {
+    plan.is_programs() && (is_about_data(law) || law == processes::LAW.name && plan.workload.clients > 0)
+}
+
 /// The failure that must stay: law, fingerprint, verdict, and what waits where something does.
 #[derive(Clone, Debug)]
 pub(crate) struct Answer {
@@ -29,6 +34,10 @@ pub(crate) struct Answer {
     fingerprint: Option<String>,
     verdict: Verdict,
     waits: Option<String>,
+    /// A loss that the product's manual allows is another failure than a bug.
+    is_documented: bool,
+    /// Whether it is wrong with any load and any faults, as wrong data or the crash of a server is.
+    has_no_excuse: bool,
 }
 
 /// How a changed plan ends.
@@ -45,17 +54,24 @@ pub(crate) enum Outcome {
 impl Answer {
     pub(crate) fn to(broken: &Broken, verdict: Verdict) -> Self {
         let (law, fingerprint) = (broken.invariant.clone(), Some(broken.fingerprint.clone()));
-        Self { law, fingerprint, verdict, waits: waits(broken) }
+        Self {
+            law,
+            fingerprint,
+            verdict,
+            waits: waits(broken),
+            is_documented: is_documented(broken),
+            has_no_excuse: false,
+        }
     }
 
-    /// Takes any violation of its law for the same, if that `is_allowed` and the law is about data.
-    pub(super) fn in_any_shape(mut self, is_allowed: bool) -> Self {
-        self.fingerprint.take_if(|_| is_allowed && is_about_data(&self.law));
-        self
+    /// The answer for `plan`. With programs, any violation of a law about data is the same, unless its wording `is_asked` for.
+    pub(super) fn in_plan(mut self, plan: &Plan, is_asked: bool) -> Self {
+        self.fingerprint.take_if(|_| plan.is_programs() && !is_asked && is_about_data(&self.law));
+        Self { has_no_excuse: has_no_excuse(plan, &self.law), ..self }
     }
 
-    pub(super) fn has_any_shape(&self) -> bool {
-        self.fingerprint.is_none()
+    pub(super) fn has_no_excuse(&self) -> bool {
+        self.has_no_excuse
     }
 
     pub(super) fn law(&self) -> &str {
@@ -66,7 +82,10 @@ impl Answer {
         let verdict = report.laws.iter().find(|law| law.law.name == self.law).map(|law| law.finding.verdict);
         let is_same = |one: &Broken| {
             let fits = self.fingerprint.as_ref().is_none_or(|own| *own == one.fingerprint);
-            one.invariant == self.law && fits && waits(one) == self.waits
+            one.invariant == self.law
+                && fits
+                && waits(one) == self.waits
+                && is_documented(one) == self.is_documented
         };
         verdict == Some(self.verdict) && report.broken().iter().any(is_same)
     }
@@ -105,6 +124,10 @@ impl Answer {
     }
 }
 
+fn is_documented(broken: &Broken) -> bool {
+    broken.shape.ends_with(delivery::AS_DOCUMENTED)
+}
+
 /// What a backlog consists of: `recovers` has one shape for jobs that are not done and for requests without an answer, and the
 /// first event of its evidence tells them apart.
 fn waits(broken: &Broken) -> Option<String> {
@@ -123,8 +146,9 @@ pub(crate) struct Tester<'a> {
     runs: u32,
     spent: bool,
     tried: BTreeMap<String, bool>,
+    kept: Answers,
     control: Control,
-    /// The number of nodes with which a plan needs no control runs. Fewer requests or faults are no excuse for wrong data.
+    /// The number of nodes with which a plan needs no control runs, since its failure has no excuse.
     uncontrolled: Option<usize>,
 }
 
@@ -147,6 +171,7 @@ impl<'a> Tester<'a> {
             runs: 1,
             spent: false,
             tried: BTreeMap::new(),
+            kept: Answers::default(),
             control,
             uncontrolled: None,
         }
@@ -163,15 +188,15 @@ impl<'a> Tester<'a> {
 
     /// From now on, what alone saves `plan` must save each smaller one.
     pub(super) fn control_settings(&mut self, plan: &Plan) {
-        if self.takes_any_shape() {
+        if self.has_no_excuse() {
             self.uncontrolled = Some(plan.nodes.len());
         } else {
             self.control.keep_settings(plan, self.stack, self.pace, self.jobs);
         }
     }
 
-    pub(super) fn takes_any_shape(&self) -> bool {
-        self.answer.has_any_shape()
+    pub(super) fn has_no_excuse(&self) -> bool {
+        self.answer.has_no_excuse
     }
 
     /// From now on, each smaller plan must survive each hit alone if `plan` does.
@@ -211,9 +236,13 @@ impl<'a> Tester<'a> {
     fn ask(&mut self, plans: &[Plan]) -> Vec<bool> {
         let digests: Vec<String> = plans.iter().map(plan_digest).collect();
         let (answer, stack, pace, tried) = (&self.answer, self.stack, self.pace, &self.tried);
-        let (control, uncontrolled) = (&self.control, self.uncontrolled);
+        let (control, uncontrolled, kept) = (&self.control, self.uncontrolled, &self.kept);
         let explains = |plan: &Plan| {
-            answer.outcome(plan, stack, pace) == Some(Outcome::Same)
+            let outcome = answer.outcome(plan, stack, pace);
+            if outcome == Some(Outcome::Holds) {
+                kept.add(plan);
+            }
+            outcome == Some(Outcome::Same)
                 && (uncontrolled == Some(plan.nodes.len()) || control.passes(plan, stack, pace))
         };
         let answers: Vec<(bool, bool)> = std::thread::scope(|scope| {
@@ -238,9 +267,9 @@ impl<'a> Tester<'a> {
         answers.into_iter().map(|(fails, _)| fails).collect()
     }
 
-    /// What control runs found out.
+    /// The plans that have kept the law.
     pub(super) fn into_answers(self) -> Answers {
-        self.control.into_answers()
+        self.control.added_to(self.kept)
     }
 
     pub(crate) fn runs(&self) -> u32 {

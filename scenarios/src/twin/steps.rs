@@ -9,6 +9,9 @@ use sim::plan::Plan;
 /// What a request sends is looked for until the next step, but no longer than this.
 const REQUEST_NS: u64 = 2_000_000_000;
 const PARTS_MOST: usize = 4;
+/// The number of last steps that are tried, and the number of last faults that are tried even if more steps follow them.
+const STEPS_MOST: usize = 4;
+const FAULTS_LEAST: usize = 2;
 
 /// A fault or a request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -35,8 +38,8 @@ enum Place {
     Request(Id),
 }
 
-/// The last `count` steps of `plan` until `until_ns`, the latest first.
-pub(super) fn last(plan: &Plan, events: &[Event], until_ns: u64, count: usize) -> Vec<Edit> {
+/// The last steps of `plan` until `until_ns`, the latest first.
+pub(super) fn last(plan: &Plan, events: &[Event], until_ns: u64) -> Vec<Edit> {
     let fault = |event: &Event| {
         let Fact::FaultStart { fault, nodes } = &event.fact else { return None };
         let names = nodes.iter().filter_map(|node| Some(plan.nodes.get(node.0 as usize)?.name.clone()));
@@ -53,7 +56,12 @@ pub(super) fn last(plan: &Plan, events: &[Event], until_ns: u64, count: usize) -
     all.sort_by_key(|edit| std::cmp::Reverse(edit.step.at_ns));
     let mut next_ns = u64::MAX;
     all.retain(|edit| edit.step.at_ns <= until_ns);
-    all.truncate(count);
+    let (mut steps, mut faults) = (0, 0);
+    all.retain(|edit| {
+        let is_fault = matches!(edit.place, Place::Fault(_));
+        (steps, faults) = (steps + 1, faults + usize::from(is_fault));
+        steps <= STEPS_MOST || is_fault && faults <= FAULTS_LEAST
+    });
     for Edit { step, .. } in all.iter_mut().filter(|edit| matches!(edit.place, Place::Request(_))) {
         let times = step.at_ns..next_ns.min(until_ns + 1).min(step.at_ns + REQUEST_NS);
         let own = events.iter().filter(|event| times.contains(&event.at_ns));
@@ -66,6 +74,17 @@ pub(super) fn last(plan: &Plan, events: &[Event], until_ns: u64, count: usize) -
         next_ns = step.at_ns;
     }
     all
+}
+
+/// A time before which none of the [`last`] steps of `plan` begins, unless some of its faults never do.
+pub(super) fn first_ns(plan: &Plan) -> u64 {
+    let nth_last = |mut times_ns: Vec<u64>, count: usize| {
+        times_ns.sort_unstable();
+        times_ns.get(times_ns.len().saturating_sub(count)).copied()
+    };
+    let faults = Vec::from_iter(plan.faults.iter().map(|fault| fault.start_ns));
+    let all = Vec::from_iter(requests(plan).map(|one| one.at_ns).chain(faults.iter().copied()));
+    nth_last(faults, FAULTS_LEAST).into_iter().chain(nth_last(all, STEPS_MOST)).min().unwrap_or(0)
 }
 
 fn sent(event: &Event) -> Option<String> {

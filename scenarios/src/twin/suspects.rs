@@ -1,19 +1,23 @@
 //! The code and the log lines that a failing run has and its twins lack, and the stacks around its decisive step.
 //!
-//! A suspect is a function with lines that first ran after the two runs parted, and that the nearest twin never runs. Unless
-//! that twin has the delayed fault, no other twin may run them either. Lines that all twins lack come first, then the program's
-//! own code before its dependencies, and then the earliest.
+//! A suspect is a function with lines that first ran after the decisive step, and that the nearest twin never runs. Unless
+//! that twin has the delayed fault, another twin must lack them too, and the step may only reveal older damage. So every second
+//! suspect then has lines that ran before it, and that the twin without an earlier step lacks.
 
 use super::Step;
 use super::traced::Traced;
 use invariants::logs::{Lines, Repeated};
 use linux::executed::{Hit, Stack};
 use serde::{Deserialize, Serialize};
+use sim::fault::stalls::Frame;
 use sim::history::{Fact, NodeIndex};
 use sim::plan::Plan;
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 const FUNCTIONS_MOST: usize = 100;
+/// A function of up to this many lines, none of which a twin runs, is taken for a helper.
+const HELPER_LINES: usize = 4;
 const LOGGED_MOST: usize = 40;
 const SYNCS_MOST: usize = 2;
 /// An answer takes no longer than this from its server to the client.
@@ -36,6 +40,9 @@ pub struct Function {
     pub node: String,
     /// The number of twins that lack them.
     pub lacking: usize,
+    /// Whether the decisive fault interrupts it. Its `places` are then its calls that lead to syncs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_interrupted: bool,
 }
 
 /// A kind of log line.
@@ -68,7 +75,7 @@ pub struct Call {
     pub stack: Vec<String>,
 }
 
-fn name(plan: &Plan, node: usize) -> String {
+pub(super) fn name(plan: &Plan, node: usize) -> String {
     plan.nodes.get(node).map(|node| node.name.clone()).unwrap_or_default()
 }
 
@@ -77,57 +84,88 @@ fn line_of(hit: &Hit) -> (&str, u32, u64) {
     (&hit.frame.file, hit.frame.line, hit.frame.offset)
 }
 
-/// The time of the first event in which two runs differ. Faults have other numbers in another plan.
-fn parting_ns(one: &Traced, other: &Traced) -> u64 {
-    let [own, others] =
-        [one, other].map(|run| run.events.iter().filter(|event| event.node != sim::history::WORLD));
-    let same = own.zip(others).take_while(|(one, other)| one == other);
-    same.last().map_or(0, |(event, _)| event.at_ns)
+/// The suspects that ran after the step of the nearest twin, which is the first of `twins`.
+pub(super) fn after(plan: &Plan, failing: &Traced, twins: &[Traced]) -> Vec<Function> {
+    let Some(nearest) = twins.first() else { return Vec::new() };
+    let executed = BTreeSet::from_iter(nearest.trace.hits.iter().map(line_of));
+    let is_own = |hit: &Hit| hit.at_ns >= nearest.from_ns && !executed.contains(&line_of(hit));
+    ranked(plan, failing, twins, is_own, &BTreeSet::new())
 }
 
-/// A line that more twins lack needs more of the failure's steps together. Among equals, the program's own and earlier ones are
-/// likelier to be a cause than an effect.
-pub(super) fn functions(plan: &Plan, failing: &Traced, twins: &[Traced]) -> Vec<Function> {
-    let executed =
-        Vec::from_iter(twins.iter().map(|twin| BTreeSet::from_iter(twin.trace.hits.iter().map(line_of))));
-    let Some((nearest, from_ns)) = executed.first().zip(twins.first().map(|twin| parting_ns(failing, twin)))
-    else {
-        return Vec::new();
-    };
+/// Those that ran before it. Damage that lasts has mostly been written to a file, so the callers of syncs come first.
+pub(super) fn before(plan: &Plan, failing: &Traced, twins: &[Traced]) -> Vec<Function> {
+    let [nearest, .., earliest] = twins else { return Vec::new() };
+    let times = earliest.from_ns..nearest.from_ns;
+    let syncs =
+        failing.trace.stacks.iter().filter(|stack| stack.synced.is_some() && times.contains(&stack.at_ns));
+    let writers =
+        syncs.flat_map(|stack| stack.frames.iter().map(|frame| (stack.node, frame.function.as_str())));
+    ranked(plan, failing, twins, |hit| times.contains(&hit.at_ns), &writers.collect())
+}
+
+/// One of each list by turns, and each function once.
+pub(super) fn in_turn(one: Vec<Function>, other: Vec<Function>) -> Vec<Function> {
+    let mut all = Vec::from_iter(one.into_iter().enumerate().chain(other.into_iter().enumerate()));
+    all.sort_by_key(|(rank, _)| *rank);
     let mut seen = BTreeSet::new();
-    let first = failing.trace.hits.iter().filter(|hit| seen.insert(line_of(hit)));
-    let own = first.filter(|hit| hit.at_ns >= from_ns && !nearest.contains(&line_of(hit)));
-    let lacking = |hit: &Hit| executed.iter().filter(|lines| !lines.contains(&line_of(hit))).count();
-    let mut ranked = Vec::from_iter(own.map(|hit| (lacking(hit), hit)));
-    ranked.sort_by_key(|(lacking, hit)| (std::cmp::Reverse(*lacking), hit.is_library));
-    let (mut all, mut indexes) = (Vec::new(), BTreeMap::new());
-    for (lacking, Hit { frame, at_ns, node, .. }) in ranked {
-        let index = *indexes.entry((&frame.function, &frame.file)).or_insert(all.len());
-        if index == all.len() {
-            let [name, file] = [&frame.function, &frame.file].map(|path| short(path));
-            all.push(Function {
-                name,
-                file,
-                places: Vec::new(),
-                at_ns: *at_ns,
-                node: self::name(plan, *node),
-                lacking,
-            });
-        }
-        if all[index].lacking == lacking {
-            all[index].places.push(if frame.line > 0 {
-                frame.line.to_string()
-            } else {
-                format!("{:#x}", frame.offset)
-            });
-        }
+    all.retain(|(_, function)| seen.insert((function.name.clone(), function.file.clone())));
+    all.into_iter().take(FUNCTIONS_MOST).map(|(_, function)| function).collect()
+}
+
+/// The functions with wanted lines that some of the `twins` lack.
+///
+/// The program's own code comes before its dependencies, and its `writers` come first. A line that more twins lack needs more of the
+/// failure's steps together. A helper says less than its caller, which has decided to call it. Among equals, the earlier one is likelier
+/// to be a cause than an effect.
+fn ranked(
+    plan: &Plan,
+    failing: &Traced,
+    twins: &[Traced],
+    is_wanted: impl Fn(&Hit) -> bool,
+    writers: &BTreeSet<(usize, &str)>,
+) -> Vec<Function> {
+    let executed = Vec::from_iter(
+        twins.iter().map(|twin| (twin.from_ns, BTreeSet::from_iter(twin.trace.hits.iter().map(line_of)))),
+    );
+    let lacking = |hit: &Hit| {
+        executed
+            .iter()
+            .filter(|(from_ns, lines)| *from_ns <= hit.at_ns && !lines.contains(&line_of(hit)))
+            .count()
+    };
+    let (mut seen, mut by_function) = (BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
+    for (order, hit) in failing.trace.hits.iter().filter(|hit| seen.insert(line_of(hit))).enumerate() {
+        let lacking = if is_wanted(hit) { lacking(hit) } else { 0 };
+        by_function.entry((&hit.frame.function, &hit.frame.file)).or_default().push((order, lacking, hit));
     }
-    all.truncate(FUNCTIONS_MOST);
-    all
+    let suspect = |lines: Vec<(usize, usize, &Hit)>| {
+        let most = lines.iter().map(|(_, lacking, _)| *lacking).max().filter(|most| *most > 0)?;
+        let own = Vec::from_iter(lines.iter().filter(|(_, lacking, _)| *lacking == most));
+        let (order, _, Hit { frame, at_ns, node, is_library, .. }) = own[0];
+        let is_helper = own.len() == lines.len() && lines.len() <= HELPER_LINES;
+        let rank =
+            (*is_library, !writers.contains(&(*node, &frame.function)), Reverse(most), is_helper, *order);
+        let function = Function {
+            name: short(&frame.function),
+            file: short(&frame.file),
+            places: own.iter().map(|(.., hit)| place(&hit.frame)).collect(),
+            at_ns: *at_ns,
+            node: name(plan, *node),
+            lacking: most,
+            is_interrupted: false,
+        };
+        Some((rank, function))
+    };
+    let all = BTreeMap::from_iter(by_function.into_values().filter_map(suspect));
+    all.into_values().take(FUNCTIONS_MOST).collect()
+}
+
+pub(super) fn place(frame: &Frame) -> String {
+    if frame.line > 0 { frame.line.to_string() } else { format!("{:#x}", frame.offset) }
 }
 
 /// A file or a function of Go without its folders.
-fn short(path: &str) -> String {
+pub(super) fn short(path: &str) -> String {
     path.split('[').next().and_then(|path| path.rsplit('/').next()).unwrap_or_default().to_owned()
 }
 
@@ -169,7 +207,7 @@ pub(super) fn calls(plan: &Plan, failing: &Traced, decisive: Option<&Step>, show
         |stack: &&Stack| stack.synced.is_none() && (stack.at_ns..stack.at_ns + ANSWER_NS).contains(&shown_ns);
     let answer = latest().find(is_last).filter(|_| decisive.is_none_or(|step| step.at_ns <= shown_ns));
     let call = |stack: &Stack| {
-        let words = |frame: &sim::fault::stalls::Frame| {
+        let words = |frame: &Frame| {
             let mut frame = frame.clone();
             frame.function = short(&frame.function);
             // A method that the JVM has compiled has neither a line nor an address.

@@ -2,7 +2,7 @@
 
 use crate::runner::{RunReport, Watching};
 use crate::sandbox::{self, Budget, Sandbox};
-use crate::shrink::{Pace, requests};
+use crate::shrink::Pace;
 use linux::executed::{Trace, Tracing};
 use sim::history::{Event, Observer};
 use sim::plan::Plan;
@@ -11,7 +11,7 @@ use sim::world::{self, Limits};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Stacks are dear, so they are only kept from this long before the last fault on.
+/// Stacks are dear, so they are only kept from this long before the last steps on.
 const STACKS_NS: u64 = 5_000_000_000;
 
 /// A run with its history, and with what its programs have executed.
@@ -19,6 +19,8 @@ const STACKS_NS: u64 = 5_000_000_000;
 pub(super) struct Traced {
     pub(super) events: Vec<Event>,
     pub(super) trace: Trace,
+    /// From when a twin differs from the failing run.
+    pub(super) from_ns: u64,
 }
 
 #[derive(Clone, Default)]
@@ -48,9 +50,7 @@ pub(super) struct Tracer<'a> {
 impl Tracer<'_> {
     /// The run of `plan`, whose history has this `digest`. If traps change its verdict, it is the run without them.
     pub(super) fn failing(&self, plan: &Plan, digest: &str, gaps: &mut Vec<String>) -> Option<Traced> {
-        let last_fault_ns = plan.faults.iter().map(|fault| fault.start_ns).max();
-        let last_ns = last_fault_ns.or_else(|| requests(plan).map(|one| one.at_ns).max());
-        let stacks_from_ns = last_ns.map(|last_ns| last_ns.saturating_sub(STACKS_NS));
+        let stacks_from_ns = Some(super::steps::first_ns(plan).saturating_sub(STACKS_NS));
         let clients =
             plan.nodes.iter().enumerate().filter(|(_, node)| node.is_client()).map(|(index, _)| index);
         let tracing = Tracing { stacks_from_ns, clients: clients.collect(), ..Tracing::default() };
@@ -67,11 +67,20 @@ impl Tracer<'_> {
         Some(Traced { events: take(&kept.0), ..Traced::default() })
     }
 
-    /// The run of `plan` with traps only where the `failing` run has been, if the law holds in it.
-    pub(super) fn twin(&self, plan: &Plan, failing: &Traced) -> Option<Traced> {
-        let only = Some(failing.trace.hits.iter().map(|hit| hit.site).collect());
-        let (report, traced) = self.run(plan, Tracing { only, ..Tracing::default() })?;
-        (!self.breaks(&report) && !report.is_error).then_some(traced)
+    /// The run of `plan`, if the law holds in it. It has traps only where the `failing` run has first been from `from_ns` on, and
+    /// keeps its stacks from then on if it `has_stacks`.
+    pub(super) fn twin(
+        &self,
+        plan: &Plan,
+        failing: &Traced,
+        from_ns: u64,
+        has_stacks: bool,
+    ) -> Option<Traced> {
+        let late = failing.trace.hits.iter().filter(|hit| hit.at_ns >= from_ns);
+        let (only, stacks_from_ns) =
+            (Some(late.map(|hit| hit.site).collect()), has_stacks.then_some(from_ns));
+        let (report, traced) = self.run(plan, Tracing { only, stacks_from_ns, ..Tracing::default() })?;
+        (!self.breaks(&report) && !report.is_error).then_some(Traced { from_ns, ..traced })
     }
 
     fn breaks(&self, report: &RunReport) -> bool {
@@ -90,6 +99,6 @@ impl Tracer<'_> {
         (!pace.is_over()).then_some(())?;
         let (outcome, cut) = sandbox::within(self.budget, &stop, &|| pace.is_over(), run);
         let outcome = outcome.ok().filter(|outcome| cut.is_none() && outcome.cut_off.is_none())?;
-        Some((laws.report(plan, &outcome), Traced { events: take(&kept.0), trace: take(&trace) }))
+        Some((laws.report(plan, &outcome), Traced { events: take(&kept.0), trace: take(&trace), from_ns: 0 }))
     }
 }

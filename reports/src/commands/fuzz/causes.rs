@@ -121,12 +121,15 @@ fn follow(
         return Ok(None);
     };
     let recorded = replay::find(path, &program.store(), program.stack.as_ref())?;
-    let Some((first, _)) = recorded.run.filter(|_| recorded.plan.is_programs()) else { return Ok(None) };
+    let Some((first, summary)) = recorded.run.filter(|_| recorded.plan.is_programs()) else {
+        return Ok(None);
+    };
     if !program.common.quiet {
         eprintln!("shrinking {}; Ctrl-C skips that", first.name());
     }
     let options = ShrinkOptions {
         fingerprint: Some(broken.invariant.clone()),
+        known: summary.violations,
         jobs: program.jobs(None),
         time_limit: Some(time * 3 / 5),
         work_max: WORK,
