@@ -109,6 +109,8 @@ impl Cause {
 pub(super) struct Fault {
     /// Such as `crash of db-1`.
     pub(super) what: String,
+    /// The nodes whose memory it takes.
+    pressed: Vec<String>,
     pub(super) from_ns: u64,
     pub(super) to_ns: u64,
 }
@@ -150,8 +152,11 @@ impl Troubles {
         match &event.fact {
             Fact::FaultStart { fault, nodes } => {
                 let kind = self.kinds.get(*fault as usize).copied().unwrap_or("fault");
-                let what = format!("{kind} of {}", Vec::from_iter(nodes.iter().filter_map(name)).join(", "));
-                self.faults.insert(Ok(*fault), Fault { what, from_ns: event.at_ns, to_ns: u64::MAX });
+                let nodes = Vec::from_iter(nodes.iter().filter_map(name));
+                let what = format!("{kind} of {}", nodes.join(", "));
+                let pressed = if kind == "memory-pressure" { nodes } else { Vec::new() };
+                self.faults
+                    .insert(Ok(*fault), Fault { what, pressed, from_ns: event.at_ns, to_ns: u64::MAX });
             }
             Fact::FaultEnd { fault } => {
                 _ = self.faults.entry(Ok(*fault)).and_modify(|fault| fault.to_ns = event.at_ns)
@@ -161,7 +166,10 @@ impl Troubles {
                     Upset::SecondConsumer => format!("{party} joins"),
                     _ => format!("stores and services refuse the writes of {party}"),
                 };
-                self.faults.insert(Err(*trouble), Fault { what, from_ns: event.at_ns, to_ns: u64::MAX });
+                self.faults.insert(
+                    Err(*trouble),
+                    Fault { what, pressed: Vec::new(), from_ns: event.at_ns, to_ns: u64::MAX },
+                );
             }
             Fact::Upset { trouble, .. } => {
                 _ = self.faults.entry(Err(*trouble)).and_modify(|fault| fault.to_ns = event.at_ns)
@@ -371,15 +379,14 @@ impl Troubles {
     /// What it means that `message`, which was last `sent` so, has no confirmation. `None` if the broker had it all the same.
     fn unconfirmed(&self, ledger: &Ledger, message: &Message, sent: &Step) -> Option<Loss> {
         let mut exits = self.exits_after(sent, sent.at_ns + IN_FLIGHT_NS);
-        let is_pressed = |at_ns: u64| {
-            let mut active =
-                self.faults.iter().filter(|(_, fault)| (fault.from_ns..=fault.to_ns).contains(&at_ns));
-            active.any(|(key, _)| {
-                key.is_ok_and(|index| self.kinds.get(index as usize) == Some(&"memory-pressure"))
-            })
+        let is_pressed = |exit: &Exit| {
+            let presses = |fault: &Fault| {
+                (fault.from_ns..=fault.to_ns).contains(&exit.at_ns) && fault.pressed.contains(&exit.node)
+            };
+            self.faults.values().any(presses)
         };
         let is_killed = exits.next().is_some_and(|exit| match exit.cause {
-            Down::OutOfMemory => is_pressed(exit.at_ns),
+            Down::OutOfMemory => is_pressed(exit),
             cause => matches!(cause, Down::Crash | Down::PowerLoss | Down::Stop),
         });
         match sent.hop {
