@@ -147,7 +147,8 @@ impl Comparison {
             self.functions = suspects::in_turn(later, suspects::before(plan, failing, twins));
         }
         let later = twins.first().zip(self.harmless_after_ns);
-        let interrupted = self.decisive.as_ref().and_then(|step| interrupted::function(plan, failing, later, step));
+        let interrupted =
+            self.decisive.as_ref().and_then(|step| interrupted::function(plan, failing, later, step));
         if let Some(function) = interrupted {
             let is_listed = |one: &Function| (&one.name, &one.file) == (&function.name, &function.file);
             if !self.functions.iter().take(INTERRUPTED_AFTER).any(is_listed) {

@@ -51,7 +51,8 @@ pub(crate) fn export(program: &Program, arguments: &ExportArgs) -> Result<Exit> 
     let broken = violations.first().context("no law is violated in this run: there is nothing to export")?;
     check(&run, arguments)?;
     let decisive_ns = comparison.as_ref().and_then(|twin| Some(twin.decisive.as_ref()?.at_ns));
-    let from_ns = script::start_ns(&run, arguments.from.or(decisive_ns));
+    let from_ns =
+        script::start_ns(&run, arguments.from.or_else(|| decisive_ns.max(script::after_aimed_kill_ns(&run))));
     let (servers, talks) = repeat(program, &run, from_ns)?;
     let script = Script::of(&run, (broken, comparison.as_ref(), &happened), from_ns, &servers, &talks);
     let folder = &arguments.folder;

@@ -211,6 +211,67 @@ fn a_program_without_symbols_gets_addresses_and_the_reason() {
 }
 
 #[test]
+fn a_late_power_loss_that_needs_only_a_kill_becomes_an_early_kill() {
+    let scenario = r#"
+name = "forgets"
+duration = "42s"
+nodes.redis = { run = "redis-server --protected-mode no --appendonly no", ready = 6379 }
+workload = { client = "redis", rate = "1/s", clients = 1, reads = 0 }
+fault = [{ at = "41s", for = "100ms", inject.power-loss = { role = "redis" } }]
+"#;
+    let Some(folder) = Folder::with(&[("forgets.toml", scenario)], "redis-server --version") else { return };
+    let said =
+        folder.expect("$H shrink forgets.toml", 0, &["1 fault, 1 request", "redis-1 is killed from 11s"]);
+    assert!(!said.contains("the load changes"), "{said}");
+}
+
+#[test]
+#[ignore = "slow: starts etcd dozens of times"]
+fn shrinking_takes_back_the_operations_that_a_scenario_names() {
+    let scenario = r#"
+name = "unsynced"
+duration = "5s"
+disk.warm = "2s"
+workload = { client = "etcd", rate = "5/s", operations = "delete range" }
+fault = [{ at = "4s", for = "100ms", inject.power-loss = { role = "etcd" } }]
+
+[nodes.etcd]
+run = "etcd --unsafe-no-fsync --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://{node}:2379"
+ready = 2379
+"#;
+    let Some(folder) = Folder::with(&[("unsynced.toml", scenario)], "etcd --version") else { return };
+    folder.expect("$H shrink unsynced.toml --fingerprint store --no-explain", 0, &["1 fault, 1 request"]);
+    let settings = folder.expect("grep -h ^settings target/hogwash/*/plan.toml", 0, &[]);
+    assert!(!settings.contains("range"), "{settings}");
+}
+
+#[test]
+fn an_export_begins_after_a_kill_that_waits_for_a_call() {
+    let Some(folder) = Folder::failing("") else { return };
+    folder.expect("$H export latest after; ! grep KILL after/steps.json", 0, &[]);
+    folder.expect("$H export latest before --from 1s; grep KILL before/steps.json", 0, &[]);
+}
+
+#[test]
+fn an_export_looks_for_an_end_of_a_server_that_only_the_outage_shows() {
+    let scenario = r#"
+name = "failed-sync"
+duration = "5s"
+drain = "2s"
+disk.warm = "1s"
+nodes.redis = { run = "redis-server --protected-mode no --appendonly yes --appendfsync always --dir /", ready = 6379 }
+workload = { client = "redis", rate = "10/s", value-bytes = 3000 }
+fault = [
+    { at = "2s", for = "300ms", inject.failed-sync = { role = "redis", probability = 1.0 } },
+    { at = "4s", for = "200ms", inject.power-loss = { role = "redis" } },
+]
+"#;
+    let Some(folder) = Folder::with(&[("hole.toml", scenario)], "redis-server --version") else { return };
+    folder.expect("$H run hole.toml", 1, &["recovers"]);
+    folder.expect("$H export latest bug; cat bug/steps.json", 0, &["\"exit\": true"]);
+}
+
+#[test]
 fn an_export_fails_with_real_processes_until_the_bug_is_fixed() {
     let scenario = r#"
 name = "forgets"

@@ -80,14 +80,14 @@ impl Answer {
 
     fn is_in(&self, report: &RunReport) -> bool {
         let verdict = report.laws.iter().find(|law| law.law.name == self.law).map(|law| law.finding.verdict);
-        let is_same = |one: &Broken| {
-            let fits = self.fingerprint.as_ref().is_none_or(|own| *own == one.fingerprint);
-            one.invariant == self.law
-                && fits
-                && waits(one) == self.waits
-                && is_documented(one) == self.is_documented
-        };
-        verdict == Some(self.verdict) && report.broken().iter().any(is_same)
+        verdict == Some(self.verdict) && report.broken().iter().any(|one| self.fits(one))
+    }
+
+    fn fits(&self, broken: &Broken) -> bool {
+        broken.invariant == self.law
+            && self.fingerprint.as_ref().is_none_or(|own| *own == broken.fingerprint)
+            && waits(broken) == self.waits
+            && is_documented(broken) == self.is_documented
     }
 
     /// How `plan` ends; `None` if it can't be run, has an error or exceeds its budget.
@@ -279,5 +279,30 @@ impl<'a> Tester<'a> {
     /// Whether runs, work or time ran out.
     pub(crate) fn is_spent(&self) -> bool {
         self.spent
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::fingerprint;
+
+    fn of_delivery(shape: &str) -> Broken {
+        Broken {
+            invariant: delivery::LAW.name.to_owned(),
+            fingerprint: fingerprint(delivery::LAW.name, shape),
+            at_ns: 0,
+            message: String::new(),
+            shape: shape.to_owned(),
+            ids: Vec::new(),
+            evidence: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn any_shape_of_a_bug_fits_but_no_documented_loss() {
+        let answer = Answer { fingerprint: None, ..Answer::to(&of_delivery("lost"), Verdict::Violated) };
+        let fits = ["replicas differ", "lost, as documented"].map(|shape| answer.fits(&of_delivery(shape)));
+        assert_eq!(fits, [true, false]);
     }
 }

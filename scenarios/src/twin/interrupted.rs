@@ -13,14 +13,25 @@ const WRITING_NS: u64 = 20_000_000;
 /// The function behind the last sync before the fault `step`. `later` is the twin in which that fault is harmless, with its delay.
 ///
 /// Such a fault has come between two writes that belong together, so the function that makes both is the likeliest.
-pub(super) fn function(plan: &Plan, failing: &Traced, later: Option<(&Traced, u64)>, step: &Step) -> Option<Function> {
+pub(super) fn function(
+    plan: &Plan,
+    failing: &Traced,
+    later: Option<(&Traced, u64)>,
+    step: &Step,
+) -> Option<Function> {
     let is_hit = |stack: &&Stack| stack.synced.is_some() && step.nodes.contains(&name(plan, stack.node));
     let syncs = Vec::from_iter(failing.trace.stacks.iter().filter(is_hit));
     let last = syncs.iter().rfind(|stack| stack.at_ns <= step.at_ns)?;
     let both = later.and_then(|(twin, delay_ns)| {
-        let is_gained =
-            |stack: &&Stack| stack.node == last.node && (step.at_ns..=step.at_ns + delay_ns).contains(&stack.at_ns);
-        twin.trace.stacks.iter().filter(is_gained).filter(is_hit).find_map(|next| fork(&last.frames, &next.frames))
+        let is_gained = |stack: &&Stack| {
+            stack.node == last.node && (step.at_ns..=step.at_ns + delay_ns).contains(&stack.at_ns)
+        };
+        twin.trace
+            .stacks
+            .iter()
+            .filter(is_gained)
+            .filter(is_hit)
+            .find_map(|next| fork(&last.frames, &next.frames))
     });
     let calls = match both {
         Some(both) => both.to_vec(),
@@ -43,7 +54,9 @@ pub(super) fn function(plan: &Plan, failing: &Traced, later: Option<(&Traced, u6
 /// The frame that says why `stack` syncs: the innermost of those that are rarest among `all` syncs, unless most have that too. Then it is
 /// the outermost.
 fn origin<'a>(stack: &'a [Frame], all: &[&[Frame]]) -> Option<&'a Frame> {
-    let count = |frame: &&Frame| all.iter().filter(|other| other.iter().any(|one| one.function == frame.function)).count();
+    let count = |frame: &&Frame| {
+        all.iter().filter(|other| other.iter().any(|one| one.function == frame.function)).count()
+    };
     let rarest = stack.iter().min_by_key(count)?;
     Some(if 2 * count(&rarest) < count(&stack.first()?) { rarest } else { stack.last()? })
 }

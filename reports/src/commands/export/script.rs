@@ -9,7 +9,7 @@ use scenarios::describe;
 use scenarios::store::Broken;
 use scenarios::twin::Comparison;
 use serde::Serialize;
-use sim::fault::Inject;
+use sim::fault::{Cause, Inject};
 use sim::history::{Down, Event, Fact, NodeIndex};
 use std::collections::BTreeMap;
 
@@ -115,6 +115,19 @@ fn faults(run: &PastRun) -> Vec<(&sim::fault::Fault, [u64; 2], Vec<NodeIndex>)> 
         .collect()
 }
 
+/// The moment after the last kill that has waited for a system call. No script hits that call, so it needs the files that the kill left.
+pub(super) fn after_aimed_kill_ns(run: &PastRun) -> Option<u64> {
+    let is_aimed = |fault: &sim::fault::Fault| {
+        let mut causes = fault.after.iter().flat_map(|after| after.event.parts());
+        matches!(fault.inject, Inject::Crash(_)) && causes.any(|cause| matches!(cause, Cause::Call(_)))
+    };
+    faults(run)
+        .into_iter()
+        .filter(|(fault, ..)| is_aimed(fault))
+        .map(|(_, [start_ns, _], _)| start_ns + 1)
+        .max()
+}
+
 /// When the script takes over: just before `wanted_ns`, but not before the servers are ready, or before the last power loss.
 pub(super) fn start_ns(run: &PastRun, wanted_ns: Option<u64>) -> u64 {
     let is_load = |event: &Event| {
@@ -156,8 +169,16 @@ impl Script {
         };
         let lines = happened.lines.ranked(&run.plan.nodes, |_, last_ns| last_ns > from_ns);
         let line = lines.into_iter().find(|line| line.severity > Severity::Plain && is_own(&line.pattern));
+        // A law may excuse such an end, and blame the outage that follows.
+        let is_own_end = |event: &Event| {
+            matches!(event.fact, Fact::Exit { cause: Down::Returned | Down::Panic | Down::Abort })
+                && event.at_ns > from_ns
+                && [invariants::processes::LAW.name, invariants::recovers::LAW.name]
+                    .contains(&&*broken.invariant)
+                && servers.iter().any(|server| server.index == event.node)
+        };
         let signs = Signs {
-            exit: run.capsule.violations.iter().any(|one| one.invariant == invariants::processes::LAW.name),
+            exit: run.events().any(|event| is_own_end(&event)),
             // The answers after a violation may be right.
             values: scenarios::shrink::is_about_data(&broken.invariant) && from_ns < broken.at_ns,
             line: line.map(|line| [line.line, line.pattern]),

@@ -14,7 +14,7 @@ use scenarios::fuzz::Failure;
 use scenarios::shrink::{self, ShrinkOptions, Shrunk};
 use scenarios::twin::Comparison;
 use scenarios::{describe, replay};
-use sim::text::harmless;
+use sim::text::{counted, harmless};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -61,7 +61,7 @@ pub(super) fn trace(program: &Program, failures: &[Failure], each: Duration) -> 
     let say = |line: String| {
         if program.json() { eprintln!("{}", harmless(&line)) } else { println!("{}", harmless(&line)) }
     };
-    let (latest, mut causes) = (program.store().find("latest"), Vec::<Cause>::new());
+    let (latest, mut causes, mut repeated) = (program.store().find("latest"), Vec::<Cause>::new(), 0);
     for failure in failures.iter().take(super::PAGES_MOST).take_while(|_| !stop.load(Ordering::Relaxed)) {
         let Some((broken, _)) = failure.broken.first() else { continue };
         let (shrunk, comparison) = match follow(program, failure, each, &stop) {
@@ -97,12 +97,17 @@ pub(super) fn trace(program: &Program, failures: &[Failure], each: Duration) -> 
         say(format!("the cause of: {}", cause.message));
         if let Some(same) = causes.iter().find(|known| shrunk.complete && known.is_same(&cause)) {
             say(format!("  is that of: {}", same.message));
+            repeated += 1;
             continue;
         }
         say(format!("  it {}", cause.needs));
         twin::lead(&comparison).into_iter().for_each(|lead| say(format!("  the decisive step: {lead}")));
         shrunk.report.stored.iter().for_each(|run| say(format!("  see {}", run.page_path().display())));
         causes.push(cause);
+    }
+    if repeated > 0 {
+        let distinct = counted(failures.len() - repeated, "distinct failure");
+        say(format!("by their causes, these {} are {distinct}", failures.len()));
     }
     if let Some(latest) = latest.ok().filter(|_| !causes.is_empty()) {
         latest.make_latest()?;
