@@ -145,7 +145,13 @@ fn is_vague(line: &str) -> bool {
     let line = line.to_lowercase();
     let text =
         ["error", "fatal"].iter().filter_map(|mark| line.rsplit_once(mark)).map(|(_, text)| text.len());
-    VAGUE.iter().any(|vague| line.contains(vague)) && text.min().unwrap_or(0) < 70
+    // One line may say both what is wrong and that the program ends.
+    let says_why = |phrase: &&str| {
+        *phrase != OF_BASH && line.contains(phrase) && !VAGUE.iter().any(|vague| vague.contains(phrase))
+    };
+    VAGUE.iter().any(|vague| line.contains(vague))
+        && text.min().unwrap_or(0) < 70
+        && !COMPLAINTS.iter().any(says_why)
 }
 
 /// The line without the time and process before its level.
@@ -212,9 +218,10 @@ const COMPLAINTS: [&str; 28] = [
     "corrupt",
     "segmentation fault",
     "is not set",
-    // How bash reports its own errors.
-    ": line ",
+    OF_BASH,
 ];
+/// How bash reports its own errors, and the end of a child by a signal.
+const OF_BASH: &str = ": line ";
 
 /// The last complaint, if it is near the end.
 fn complaint(lines: &[&str]) -> Option<String> {
@@ -252,6 +259,10 @@ mod tests {
 
     /// The end of real logs, with the reason that they contain.
     const LOGS: &[(&str, &str)] = &[
+        (
+            "1:M 01 Jan 2026 00:00:00.001 * Ready to accept connections\n1:M 01 Jan 2026 00:00:02.103 # Can't persist AOF for fsync error when the AOF fsync policy is 'always': Input/output error. Exiting...",
+            "Can't persist AOF for fsync error when the AOF fsync policy is 'always': Input/output error. Exiting...",
+        ),
         (
             "Traceback (most recent call last):\n  File \"a.py\", line 4, in connect\n    connect()\nConnectionRefusedError: [Errno 111] Connection refused\n\nThe above exception was the direct cause of the following exception:\n\nTraceback (most recent call last):\n  File \"a.py\", line 7, in <module>\n    raise RuntimeError(\"no database\") from error\nRuntimeError: no database",
             "RuntimeError: no database, caused by ConnectionRefusedError: [Errno 111] Connection refused",
