@@ -151,6 +151,22 @@ fn go_goes_on_after_a_hang_or_a_panic_and_finds_leaks() {
 
 #[test]
 #[ignore = "slow: builds tests in Go"]
+fn a_goroutine_that_stays_busy_hangs_or_leaks() {
+    needs_programs!();
+    let Some(project) = Project::of("go", "go version") else { return };
+    let words = [
+        "it hasn't ended within 5s",
+        "runs\n         in   shop/busy.TestSpins (busy_test.go:1",
+        "runs\n         in   shop/busy.TestYields (busy_test.go:19)",
+        "it has been busy for 500ms",
+        "FAILED TestRetries",
+        "4 tests on 1 seed: 1 passed, 3 failed",
+    ];
+    project.expect("hogwash fuzz --seeds 1 --leaks --set drain=5s -- go test ./busy", 1, &words);
+}
+
+#[test]
+#[ignore = "slow: builds tests in Go"]
 fn go_test_keeps_its_events_and_coverage() {
     needs_programs!();
     let Some(project) = Project::of("go", "go version") else { return };
@@ -201,6 +217,31 @@ fn node_names_a_test_by_its_file_and_groups() {
         "shop.test.mjs:10: the offer",
     );
     assert!(tests["shop.test.mjs > shop > adds"]["verdict"] == "passed" && tests.len() == 3, "{tests:?}");
+}
+
+#[test]
+#[ignore = "slow: about ten starts of Node.js"]
+fn node_blames_only_the_test_that_hangs_or_exits() {
+    needs_programs!();
+    let line = "node -e 'process.exit(+(parseInt(process.versions.node) < 26))'";
+    let Some(project) = Project::of("node-ends", line) else { return };
+    let tests = project.tests("--seeds 1 -- node --test");
+    let ends = Vec::from_iter(tests.iter().map(|(name, test)| (name.as_str(), test["failure"].as_str())));
+    let expected = [
+        ("a.test.mjs > follows", None),
+        ("a.test.mjs > hangs", Some("hang")),
+        ("a.test.mjs > side by side > fast > waits", None),
+        ("a.test.mjs > side by side > slow > waits", None),
+        ("b.test.mjs > adds", None),
+        ("b.test.mjs > exits", Some("crash")),
+        ("b.test.mjs > follows", None),
+    ];
+    assert_eq!(ends, expected);
+    project.expect(
+        "hogwash fuzz --seeds 1 -- node --test --test-name-pattern=misspelt",
+        4,
+        &["NOTHING TESTED"],
+    );
 }
 
 #[test]

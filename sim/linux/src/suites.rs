@@ -1,6 +1,8 @@
 //! What the runner of a suite needs of its program's machine. All of it works on the current node.
 
-pub use crate::machine::suites::{begin_test, goroutines, hold_printer, printer, signal_handlers, waiters};
+pub use crate::machine::suites::{
+    begin_test, busy_time, goroutines, hold_printer, printer, signal_handlers, waiters,
+};
 
 use sim::fault::stalls::Frame;
 
@@ -11,8 +13,8 @@ pub struct Waiter {
     pub name: String,
     /// What it does, such as `receives from a channel`.
     pub wait: String,
-    /// Its number, if it is a goroutine that only another one can wake, and runs code outside Go's own library.
-    pub blocked: Option<u64>,
+    /// Its number, if it is a goroutine of the first process, and has code outside Go's own library.
+    pub own: Option<u64>,
     /// Its calls, the innermost first.
     pub frames: Vec<Frame>,
 }

@@ -287,7 +287,7 @@ pub(crate) const PROGRAM: &[Setting] = &[
     text(suite::SKIP_TESTS, "with `runner`: the tests to leave out, one on each line"),
     Setting {
         name: suite::LEAKS,
-        why: "with the runner `go`: whether a test fails if it leaves a goroutine that waits for a channel or a lock",
+        why: "with the runner `go`: whether a test fails if it leaves a goroutine that never ends",
         default: "false",
         kind: SettingKind::Flag,
     },

@@ -2,13 +2,14 @@
 
 mod go;
 mod libtest;
+mod node;
 mod progress;
 
 use crate::{End, Line, Program, Refusal};
 use progress::Progress;
 use sim::stack::{CannotRun, Deployment};
 use sim::suite::{LEAKS, RUNNER, Runner, SKIP_TESTS, Step, TESTS};
-use sim::{control, time};
+use sim::time;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -107,20 +108,7 @@ impl Suite {
         let flags = match self.runner {
             Runner::Go => go::flags(self, &mut words),
             Runner::Libtest => libtest::flags(self, &mut words),
-            Runner::Node => {
-                take_flag(&mut words, &["--test-reporter", "--test-reporter-destination"]);
-                if !self.only.is_empty() {
-                    take_flag(&mut words, &["--test-name-pattern"]);
-                }
-                // Node matches each level of a name apart. The first level is the file.
-                let levels = self.only.iter().flat_map(|name| name.split(" > ").skip(1));
-                let reporters = [("spec".to_owned(), "stdout"), (format!("{HOOKS}/reporter.mjs"), "stderr")]
-                    .map(|(name, to)| {
-                        [format!("--test-reporter={name}"), format!("--test-reporter-destination={to}")]
-                    });
-                let patterns = levels.map(|level| format!("--test-name-pattern={}", exactly(level)));
-                reporters.into_iter().flatten().chain(patterns).collect()
-            }
+            Runner::Node => node::flags(self, &mut words),
             _ => Vec::new(),
         };
         let at = words.len().min(1);
@@ -194,17 +182,19 @@ pub(crate) fn run(
         let Some(progress) = progress else { return end.await };
         let mut has_asked = false;
         loop {
-            let left = lock(&progress).deadline().saturating_sub(control::now());
+            let left = lock(&progress).next_look();
             if let Ok(end) = time::timeout(if has_asked { STACKS_TIME } else { left }, &mut end).await {
                 return end.map(|end| lock(&progress).end(end));
             }
             let mut progress = lock(&progress);
-            if control::now() < progress.deadline() {
+            let Some(why) = progress.why_it_hangs() else {
                 has_asked = false;
-            } else if progress.has_hook() && !std::mem::replace(&mut has_asked, true) {
+                continue;
+            };
+            if progress.has_hook() && !std::mem::replace(&mut has_asked, true) {
                 linux::suites::signal_handlers(STACKS_SIGNAL);
             } else {
-                progress.hang(None);
+                progress.hang(&why);
                 return Ok(End::Exited(0));
             }
         }

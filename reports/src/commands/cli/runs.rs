@@ -98,7 +98,7 @@ pub struct FuzzArgs {
     /// Leave out this test of the command
     #[arg(long, value_name = "NAME", requires = "program", conflicts_with_all = ["shard", "publish", "require_coverage"])]
     pub skip: Vec<String>,
-    /// Fail a test of Go that leaves a goroutine blocked on a channel or a lock
+    /// Fail a test of Go that leaves a goroutine which never ends
     #[arg(long, requires = "program")]
     pub leaks: bool,
     /// Seeds per scenario; with --sweep, each is a whole sweep, and the default is 1; with --around, the variations: 36 by default, and up to three times as many for a rare failure

@@ -298,6 +298,7 @@ unsafe extern "C" fn on_call(_: i32, cause: *mut Cause, context: *mut Context) {
         }
         let context = &mut *context;
         if (*cause).code != USER_DISPATCH {
+            (*slot()).registers = sites::of(context);
             ask(notice::SPINS, [0; 6]);
         } else if context.registers[register::RAX] as i64 != call::rt_sigreturn {
             match answer(context) {

@@ -8,7 +8,7 @@ use crate::{call, own};
 /// The instruction, stack and frame pointers, from which the world unwinds the stack.
 type Registers = [u64; 3];
 
-fn of(context: &Context) -> Registers {
+pub fn of(context: &Context) -> Registers {
     [register::RIP, register::RSP, register::RBP].map(|index| context.registers[index])
 }
 

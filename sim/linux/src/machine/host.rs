@@ -45,6 +45,8 @@ pub(crate) struct Host {
     pub(crate) spins: RefCell<spin::Known>,
     /// How much longer a thread computes before it is checked for a loop, after checks that found none.
     pub(crate) spin_delay: Cell<std::time::Duration>,
+    /// The CPU time of threads that were stopped in a loop.
+    pub(crate) looped_ns: Cell<u64>,
     /// Number of turns for which loops are still looked for early.
     pub(crate) wary_turns: Cell<u32>,
     /// Number of threads that use a core, or wait for one.
@@ -85,7 +87,7 @@ pub(crate) struct Host {
     say: Say,
     threads: RefCell<Vec<JoinHandle<()>>>,
     /// CPU time of each process.
-    used_ns: RefCell<BTreeMap<i32, u64>>,
+    pub(super) used_ns: RefCell<BTreeMap<i32, u64>>,
     last_number: Cell<i32>,
     last_cookie: Cell<u32>,
     /// What isn't modelled, each of which is logged once.
@@ -126,6 +128,7 @@ impl Host {
             sleepers: RefCell::default(),
             spins: RefCell::default(),
             spin_delay: Cell::default(),
+            looped_ns: Cell::default(),
             wary_turns: Cell::default(),
             computing: Cell::new(0),
             calls: Cell::new(0),

@@ -2,11 +2,11 @@
 
 use super::host::Host;
 use super::inspect::running_host;
-use super::page::call;
+use super::page::{call, notice};
 use super::process::Process;
 use super::process::signals::bit;
 use super::process::thread::Thread;
-use super::stacks::go::Tables;
+use super::stacks::go::{Goroutine, Tables};
 use crate::inspect::Wait;
 use crate::suites::Waiter;
 use sim::fault::stalls::Frame;
@@ -20,24 +20,31 @@ pub(super) const CLOCK_READ_NS: u64 = 1000;
 /// The simulated CPU time after which a process counts as one that stays busy.
 const BUSY_NS: u64 = 30_000_000;
 
-/// What a goroutine does in a function whose name has these words, and whether only another goroutine can wake it.
-const WAITS: [(&str, &str, bool); 11] = [
-    ("poll.runtime_", "waits for input or output", false),
-    ("time.Sleep", "sleeps", false),
-    ("runtime.chansend", "sends to a channel", true),
-    ("runtime.chanrecv", "receives from a channel", true),
-    ("runtime.selectgo", "waits in `select`", true),
-    ("runtime.block", "waits in an empty `select`", true),
-    ("SemacquireRWMutex", "locks a read-write mutex", true),
-    ("SemacquireMutex", "locks a mutex", true),
-    ("notifyListWait", "waits for a condition variable", true),
-    ("SemacquireWaitGroup", "waits for a wait group", true),
-    ("sync.runtime_Semacquire", "waits for a semaphore", true),
+/// What a goroutine does in a function whose name has these words.
+const WAITS: [(&str, &str); 11] = [
+    ("poll.runtime_", "waits for input or output"),
+    ("time.Sleep", "sleeps"),
+    ("runtime.chansend", "sends to a channel"),
+    ("runtime.chanrecv", "receives from a channel"),
+    ("runtime.selectgo", "waits in `select`"),
+    ("runtime.block", "waits in an empty `select`"),
+    ("SemacquireRWMutex", "locks a read-write mutex"),
+    ("SemacquireMutex", "locks a mutex"),
+    ("notifyListWait", "waits for a condition variable"),
+    ("SemacquireWaitGroup", "waits for a wait group"),
+    ("sync.runtime_Semacquire", "waits for a semaphore"),
 ];
 
 /// The test `name` begins. Stalls and pauses start afresh.
 pub fn begin_test(name: &str) {
     running_host().inspect(|host| host.begin_test(name));
+}
+
+/// The simulated CPU time of all programs, without the loops that are proved to spin. Those cost little real time.
+pub fn busy_time() -> Duration {
+    let of_host =
+        |host: Rc<Host>| host.used_ns.borrow().values().sum::<u64>().saturating_sub(host.looped_ns.get());
+    Duration::from_nanos(running_host().map_or(0, of_host))
 }
 
 /// A thread that is to wait before its next turn.
@@ -83,7 +90,7 @@ pub fn goroutines() -> Vec<u64> {
     running_host().and_then(of_first).unwrap_or_default()
 }
 
-/// The goroutines of programs in Go that wait, and the threads of other programs.
+/// The goroutines of programs in Go, and the threads of other programs.
 pub fn waiters() -> Vec<Waiter> {
     let (mut all, processes) = (Vec::new(), running_host().map(|host| processes(&host)).unwrap_or_default());
     for (index, process) in processes.iter().enumerate() {
@@ -93,8 +100,7 @@ pub fn waiters() -> Vec<Waiter> {
             own = threads.iter().map(|thread| thread.as_waiter()).collect();
         } else if index > 0 {
             for waiter in &mut own {
-                (waiter.name, waiter.blocked) =
-                    (format!("{} of process {}", waiter.name, process.number), None);
+                (waiter.name, waiter.own) = (format!("{} of process {}", waiter.name, process.number), None);
             }
         }
         all.append(&mut own);
@@ -112,21 +118,28 @@ impl Process {
     pub(super) fn waiting_goroutines(&self) -> Vec<Waiter> {
         let pid = self.pid.get();
         let Some(tables) = Tables::cached(pid) else { return Vec::new() };
-        let waiter = |number: u64, frames: Vec<Frame>| {
+        // A thread's registers are those of its last call, unless it was stopped in a loop. Frames count from return addresses.
+        let pointers = |thread: &Rc<Thread>| {
+            let [code, top, _] = self.host.shared.slot(thread.slot, |slot| slot.registers);
+            (thread.last_call.get().number == notice::SPINS).then_some([code as usize + 1, top as usize])
+        };
+        let spinning = Vec::from_iter(self.threads.borrow().values().filter_map(pointers));
+        let waiter = |goroutine: Goroutine| {
+            let (number, frames) = (goroutine.number, tables.frames_of(pid, &goroutine, &spinning));
             let is_own = |frame: &Frame| !tables.is_of_library(pid, &frame.file);
             let inner = frames.iter().take_while(|frame| !is_own(frame));
             let known = inner
                 .filter_map(|frame| WAITS.iter().find(|(words, ..)| frame.function.contains(words)))
                 .next();
-            let (_, wait, is_blocked) = known.copied().unwrap_or(("", "waits", false));
+            let wait = if goroutine.is_waiting { known.map_or("waits", |(_, wait)| wait) } else { "runs" };
             let has_own = frames.iter().any(is_own);
-            let (name, blocked) = (format!("goroutine {number}"), (is_blocked && has_own).then_some(number));
+            let (name, own) = (format!("goroutine {number}"), has_own.then_some(number));
             let is_shown = has_own || frames.iter().any(|frame| frame.function.starts_with("testing."));
-            is_shown.then(|| Waiter { name, wait: wait.to_owned(), blocked, frames })
+            is_shown.then(|| Waiter { name, wait: wait.to_owned(), own, frames })
         };
         let mut all = tables.goroutines(pid);
         all.sort_by_key(|goroutine| goroutine.number);
-        all.into_iter().filter_map(|one| waiter(one.number, tables.frames(pid, one.waits_at?))).collect()
+        all.into_iter().filter_map(waiter).collect()
     }
 }
 
@@ -156,6 +169,6 @@ impl Thread {
         };
         let name = format!("thread {} ({})", self.number, self.process.name(Some(self.number)));
         let frames = self.frames(self.process.host.shared.slot(self.slot, |slot| slot.registers));
-        Waiter { name, wait, blocked: None, frames }
+        Waiter { name, wait, own: None, frames }
     }
 }

@@ -15,6 +15,9 @@ use std::time::Duration;
 const WAITERS_MAX: usize = 200;
 pub(super) const LINES_MAX: usize = 40;
 const LINE_CHARS_MAX: usize = 400;
+/// Computing takes no simulated time, so only a loop that waits uses this part of the limit as CPU time. Each of its seconds costs
+/// a real one.
+const BUSY_PART: u32 = 10;
 
 /// What a line of a runner says.
 #[derive(Debug, PartialEq, Eq)]
@@ -33,8 +36,8 @@ pub(super) struct Progress {
     go: go::Reader,
     libtest: libtest::Reader,
     running: Vec<String>,
-    /// When a test last began or ended.
-    moved: Duration,
+    /// When a test last began or ended, and how long the program had been busy by then.
+    moved: (Duration, Duration),
     has_begun: bool,
     has_run: bool,
     has_failed: bool,
@@ -60,7 +63,7 @@ impl Progress {
             go: go::Reader::default(),
             libtest: libtest::Reader::default(),
             running: Vec::new(),
-            moved: control::now(),
+            moved: (control::now(), Duration::ZERO),
             has_begun: false,
             has_run: false,
             has_failed: false,
@@ -77,9 +80,27 @@ impl Progress {
         matches!(self.suite.runner, Runner::Pytest | Runner::Unittest | Runner::Facts)
     }
 
-    /// When it hangs, unless a test begins or ends before.
-    pub(super) fn deadline(&self) -> Duration {
-        self.moved + self.suite.limit
+    /// The time until it may hang.
+    pub(super) fn next_look(&self) -> Duration {
+        let left = (self.moved.0 + self.suite.limit).saturating_sub(control::now());
+        left.min(self.suite.limit / BUSY_PART / BUSY_PART)
+    }
+
+    pub(super) fn why_it_hangs(&self) -> Option<String> {
+        let ((time, busy), limit) = (self.moved, self.suite.limit);
+        let length = |span: Duration| readable(span.as_nanos() as u64);
+        let why = if control::now() >= time + limit {
+            format!("it hasn't ended within {}", length(limit))
+        } else if linux::suites::busy_time() >= busy + limit / BUSY_PART {
+            format!("it has been busy for {}", length(limit / BUSY_PART))
+        } else {
+            return None;
+        };
+        Some(format!("{why}; if it needs longer, raise `drain`"))
+    }
+
+    fn note_move(&mut self) {
+        self.moved = (control::now(), linux::suites::busy_time());
     }
 
     /// Reads a line of the program, and gives `say` what it has for people. Returns whether it is time to look for leaks.
@@ -133,11 +154,11 @@ impl Progress {
             }
             Report::Test(name, step, _) => {
                 self.running.retain(|known| *known != name);
-                self.moved = control::now();
+                self.note_move();
                 self.has_failed |= step.is_failure();
             }
             Report::Rests(name) => self.running.retain(|known| *known != name),
-            Report::Hang(why) => self.hang(Some(why)),
+            Report::Hang(why) => self.hang(&why),
             Report::Done => {}
         }
     }
@@ -157,7 +178,8 @@ impl Progress {
             let why = detail.lines().next().map_or(String::new(), |line| format!(": {line}"));
             self.first_skip.get_or_insert(format!("`{name}` is skipped{why}"));
         }
-        (self.moved, self.has_begun) = (control::now(), true);
+        self.note_move();
+        self.has_begun = true;
         self.has_run |= step.has_run();
         self.has_failed |= step.is_failure();
         let lines =
@@ -177,18 +199,17 @@ impl Progress {
     }
 
     /// Records that the running tests hang, or else the program does.
-    pub(super) fn hang(&mut self, why: Option<String>) {
-        let limit = readable(self.suite.limit.as_nanos() as u64);
-        let why = why.unwrap_or(format!("it hasn't ended within {limit}; if it needs longer, raise `drain`"));
+    pub(super) fn hang(&mut self, why: &str) {
         self.go.flush().into_iter().for_each(|report| self.follow(report));
         let mut names = self.innermost();
         if names.is_empty() {
             names.push(String::new());
         }
-        if !self.has_waiters {
+        // The threads of Node only show its event loop.
+        if !self.has_waiters && self.suite.runner != Runner::Node {
             record_waiters(linux::suites::waiters());
         }
-        names.into_iter().for_each(|name| self.record(name, Step::Hang, &why));
+        names.into_iter().for_each(|name| self.record(name, Step::Hang, why));
         self.has_hung = true;
     }
 
@@ -198,15 +219,14 @@ impl Progress {
         let last = self.owners.values().rev().flatten().next().cloned().unwrap_or_default();
         let mut by_test = BTreeMap::<String, Vec<Waiter>>::new();
         for waiter in linux::suites::waiters() {
-            let owner = waiter
-                .blocked
-                .and_then(|number| self.owners.get(&number).cloned().unwrap_or(Some(last.clone())));
+            let owner =
+                waiter.own.and_then(|number| self.owners.get(&number).cloned().unwrap_or(Some(last.clone())));
             owner.into_iter().for_each(|test| by_test.entry(test).or_default().push(waiter.clone()));
         }
         for (test, waiters) in by_test {
             let count = sim::text::counted(waiters.len(), "goroutine");
             record_waiters(waiters);
-            self.record(test, Step::Leak, &format!("{count} still blocked after the last test"));
+            self.record(test, Step::Leak, &format!("{count} still there after the last test"));
         }
     }
 

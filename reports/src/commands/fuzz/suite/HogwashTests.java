@@ -74,13 +74,27 @@ final class HogwashTests {
         say("fact", "test", "name", name, "step", step, "detail", detail == null ? "" : detail);
     }
 
+    /** The outermost classes around `type` and around its superclasses, from which it may inherit tests. */
+    private static List<String> owners(String type) {
+        List<String> names = new ArrayList<>();
+        try {
+            Class<?> own = Class.forName(type, false, HogwashTests.class.getClassLoader());
+            for (; own != null && !own.getName().matches("(java|junit)\\..*"); own = own.getSuperclass()) {
+                names.add(own.getName().split("\\$")[0]);
+            }
+        } catch (ClassNotFoundException | LinkageError unknown) {
+            // Some engines don't name their tests by classes.
+        }
+        return names;
+    }
+
     /** The exception, after its place in the class of the test. */
     static void fail(String name, Throwable error) {
-        String type = name.split("[#$]")[0];
+        List<String> owners = owners(name.split("#")[0]);
         String place = "";
         StringBuilder causes = new StringBuilder();
         for (StackTraceElement frame : error.getStackTrace()) {
-            if (place.isEmpty() && frame.getClassName().split("\\$")[0].equals(type)) {
+            if (place.isEmpty() && owners.contains(frame.getClassName().split("\\$")[0])) {
                 place = frame.getFileName() + ":" + frame.getLineNumber() + ": ";
             }
         }

@@ -13,7 +13,8 @@ use std::process::{Command, Stdio};
 /// Notes how it was started, beside itself. The tool removes its temporary files, so `MORE` keeps those.
 const SCRIPT: &str = r#"#!/bin/sh
 set -e
-own=$(mktemp -d "$(dirname "$0")/call-XXXXXX")
+all=$(dirname "$0")
+own=$(mktemp -d "$all/call-$(printf %06d "$(ls "$all" | wc -l)")-XXXXXX")
 pwd -P >"$own/folder"
 printf '%s\0' "$@" >"$own/words"
 cat /proc/$$/environ >"$own/variables"
@@ -99,7 +100,8 @@ impl Capture {
         }
         let entries = Path::new(&self.script).with_file_name("").read_dir()?.flatten();
         let mut calls = Vec::from_iter(entries.filter_map(|entry| Call::read(entry.path())));
-        calls.sort_by(|one, other| (&one.folder, &one.words).cmp(&(&other.folder, &other.words)));
+        // Within a folder, in the tool's own order: Cargo's file names have hashes that differ between machines.
+        calls.sort_by(|one, other| (&one.folder, &one.kept).cmp(&(&other.folder, &other.kept)));
         Ok(calls)
     }
 }

@@ -1,8 +1,7 @@
 //! Tells why a test is flaky, and what waits where it hangs or leaks.
 //!
 //! With `--leaks`, hogwash waits for a minute after Go's last test, or less if goroutines stay busy. A goroutine has leaked if
-//! it then waits for a channel, a lock or a wait group, and has code outside Go's own library. Those that began before the
-//! first test don't count.
+//! it is still there, and has code outside Go's own library. Those that began before the first test don't count.
 
 use super::project::Project;
 use crate::run::stalls::{shortened, with_lines};

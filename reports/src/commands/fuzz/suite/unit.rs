@@ -9,8 +9,9 @@ use sim::text::{escape_placeholders, quoted};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-/// What `go test` passes by default. A long suite is no hang, so this is left out.
+/// What `go test` passes by default. A long suite is no hang, so it gets the time of the whole run. Tests may ask for their deadline.
 const GO_TIMEOUT: &str = "-test.timeout=10m0s";
+const DURATION: &str = "24h";
 /// Go's flags for the files that a test binary writes, and those for files that only `go test` itself uses.
 const GO_RESULTS: [&str; 6] =
     ["blockprofile", "coverprofile", "cpuprofile", "memprofile", "mutexprofile", "trace"];
@@ -95,7 +96,8 @@ impl Unit {
                     self.results.push((format!("{RESULTS}{name}"), host.display().to_string()));
                 }
                 Some((name, _)) if name == "v" || GO_OWN.contains(&name.as_str()) => {}
-                _ if word == "-test.v" || word == GO_TIMEOUT => {}
+                _ if word == "-test.v" => {}
+                _ if word == GO_TIMEOUT => self.words.push(format!("-test.timeout={DURATION}")),
                 _ => self.words.push(word),
             }
         }
@@ -154,7 +156,7 @@ impl Unit {
         // JSON's strings are TOML's.
         let mut lines = vec![
             "# Written by `hogwash fuzz -- COMMAND`. The program hangs if no test begins or ends for as long as `drain`.".to_owned(),
-            format!("name = \"test/{name}\"\nduration = \"24h\"\ndrain = \"10min\"\nworkload.clients = 0\nworkload.portable = true"),
+            format!("name = \"test/{name}\"\nduration = \"{DURATION}\"\ndrain = \"10min\"\nworkload.clients = 0\nworkload.portable = true"),
         ];
         lines.extend(project::account().map(|line| format!("workload.host-user = {}", json!(line))));
         lines.extend(secrets.into_iter().map(|name| format!("secrets.{} = {{}}", json!(name))));

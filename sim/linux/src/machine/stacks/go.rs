@@ -2,6 +2,8 @@
 
 mod goroutines;
 
+pub(in crate::machine) use goroutines::Goroutine;
+
 use crate::machine::branch;
 use crate::machine::disk::read;
 use crate::machine::memory::bytes_at;

@@ -4,28 +4,38 @@ use super::{SAVED, Tables};
 use crate::machine::memory::bytes_at;
 use crate::machine::process::elf::word;
 use sim::fault::stalls::Frame;
+use std::ops::Range;
 
 /// The function that appends to the runtime's slice of all goroutines.
 const ADDS: &str = "runtime.allgadd";
-/// The start of a goroutine's record, which has its number.
-const RECORD_BYTES: usize = 256;
+/// The function with which the first goroutine begins.
+const MAIN: &str = "runtime.main";
+/// The caller of each goroutine's first function.
+const OUTERMOST: &str = "runtime.goexit";
+/// The start of a goroutine's record, which has its number and its first function.
+const RECORD_BYTES: usize = 384;
 const GOROUTINES_MAX: usize = 1 << 20;
 /// States of a goroutine: it waits, or its record is free. The garbage collector may set a further bit.
 const WAITING: usize = 4;
 const GONE: [usize; 3] = [0, 6, 11];
 const STATE_BITS: usize = 0xfff;
 
-/// The address of that slice, and where a record has its number. Its state is one word before.
+/// The address of that slice, and where a record has its number and its first function. Its state is one word before its number.
 #[derive(Clone, Copy)]
 pub(super) struct List {
     slice: u64,
     number_at: usize,
+    entry_at: usize,
 }
 
 pub(in crate::machine) struct Goroutine {
     pub(in crate::machine) number: u64,
-    /// Its instruction and stack pointers, if it waits.
-    pub(in crate::machine) waits_at: Option<[usize; 2]>,
+    pub(in crate::machine) is_waiting: bool,
+    /// Its instruction and stack pointers when it last left its stack.
+    saved: [usize; 2],
+    stack: Range<usize>,
+    /// The address of its first function.
+    entry: usize,
 }
 
 /// The first records of the slice at `slice`.
@@ -42,6 +52,7 @@ impl Tables {
     /// Tries each address that [`ADDS`] may refer to. The first goroutine has the number 1. Number 2 follows, with cgo after another.
     fn find_list(&self, pid: i32) -> Option<List> {
         let (code, _) = self.functions().find(|(_, name)| *name == ADDS)?;
+        let (main, _) = self.functions().find(|(_, name)| *name == MAIN)?;
         let bytes = bytes_at(pid, code.start as u64, code.len());
         bytes.windows(4).enumerate().find_map(|(at, distance)| {
             let slice =
@@ -50,7 +61,10 @@ impl Tables {
             let (first, others) = all.split_first()?;
             let is_number =
                 |at: &usize| word(first, *at, 8) == 1 && others.iter().any(|other| word(other, *at, 8) == 2);
-            Some(List { slice, number_at: (SAVED..RECORD_BYTES).step_by(8).find(is_number)? })
+            let number_at = (SAVED..RECORD_BYTES).step_by(8).find(is_number)?;
+            let entry_at =
+                (number_at..RECORD_BYTES).step_by(8).find(|at| word(first, *at, 8) == main.start)?;
+            Some(List { slice, number_at, entry_at })
         })
     }
 
@@ -58,12 +72,17 @@ impl Tables {
         let Some(list) = self.goroutines.get().copied().or_else(|| self.find_list(pid)) else {
             return Vec::new();
         };
-        let List { slice, number_at } = *self.goroutines.get_or_init(|| list);
+        let List { slice, number_at, entry_at } = *self.goroutines.get_or_init(|| list);
         let goroutine = |record: Vec<u8>| {
             let state = word(&record, number_at - 8, 4) & STATE_BITS;
-            let waits_at = (state == WAITING).then(|| [SAVED + 8, SAVED].map(|at| word(&record, at, 8)));
-            (!GONE.contains(&state))
-                .then(|| Goroutine { number: word(&record, number_at, 8) as u64, waits_at })
+            let field = |at| word(&record, at, 8);
+            (!GONE.contains(&state)).then(|| Goroutine {
+                number: field(number_at) as u64,
+                is_waiting: state == WAITING,
+                saved: [SAVED + 8, SAVED].map(field),
+                stack: field(0)..field(8),
+                entry: field(entry_at),
+            })
         };
         records(pid, slice, GOROUTINES_MAX).filter_map(goroutine).collect()
     }
@@ -88,6 +107,26 @@ impl Tables {
                 }
                 library => file.starts_with(library),
             }
+    }
+
+    /// The calls of `goroutine`. If it runs, one of `threads` may have its instruction and stack pointers, or only its first
+    /// function may be known.
+    pub(in crate::machine) fn frames_of(
+        &self,
+        pid: i32,
+        goroutine: &Goroutine,
+        threads: &[[usize; 2]],
+    ) -> Vec<Frame> {
+        let own = threads.iter().chain([&goroutine.saved]).filter(|[_, top]| goroutine.stack.contains(top));
+        // Saved pointers that are out of date lead nowhere.
+        let is_whole = |frames: &Vec<Frame>| {
+            goroutine.is_waiting
+                || frames.len() > 1 && frames.last().is_some_and(|frame| frame.function == OUTERMOST)
+        };
+        own.map(|pointers| self.frames(pid, *pointers)).find(is_whole).unwrap_or_else(|| {
+            let first = self.calls(pid, goroutine.entry).into_iter();
+            first.map(|(file, line, name, _)| Frame::at_line(name, file, line as u32)).collect()
+        })
     }
 
     /// The calls of a goroutine with these instruction and stack pointers, the innermost first.

@@ -1,0 +1,37 @@
+//! The flags that make `node --test` report its tests, and choose among them.
+
+use super::{HOOKS, Suite, exactly, take_flag};
+use std::collections::BTreeSet;
+
+const SEPARATOR: &str = " > ";
+
+/// The flags for `suite`. It takes those from `words` that they replace.
+pub(super) fn flags(suite: &Suite, words: &mut Vec<String>) -> Vec<String> {
+    take_flag(words, &["--test-reporter", "--test-reporter-destination"]);
+    if !suite.only.is_empty() {
+        take_flag(words, &["--test-name-pattern"]);
+        choose_files(suite, words);
+    }
+    let reporters = [("spec".to_owned(), "stdout"), (format!("{HOOKS}/reporter.mjs"), "stderr")]
+        .map(|(name, to)| [format!("--test-reporter={name}"), format!("--test-reporter-destination={to}")]);
+    // Node matches each level of a name apart, and also all levels with spaces between them. The first level is the file.
+    let levels = suite.only.iter().flat_map(|name| name.split(SEPARATOR).skip(1));
+    let chosen = levels.map(|level| format!("--test-name-pattern={}", exactly(level)));
+    let skipped = suite.skipped.iter().filter_map(|name| Some(name.split_once(SEPARATOR)?.1));
+    let skipped =
+        skipped.map(|name| format!("--test-skip-pattern={}", exactly(&name.replace(SEPARATOR, " "))));
+    reporters.into_iter().flatten().chain(chosen).chain(skipped).collect()
+}
+
+/// Replaces the files in `words` by those of the chosen tests, since each file starts a process.
+fn choose_files(suite: &Suite, words: &mut Vec<String>) {
+    let files = BTreeSet::from_iter(suite.only.iter().filter_map(|name| name.split(SEPARATOR).next()));
+    // Node would take those for patterns.
+    if files.iter().any(|file| file.contains(['*', '?', '[', '{', '('])) {
+        return;
+    }
+    let may_be_value = |before: &str| before.starts_with('-') && before != "--test" && !before.contains('=');
+    let kept = words.array_windows().filter(|[before, word]| word.starts_with('-') || may_be_value(before));
+    let kept = words.first().into_iter().chain(kept.map(|[_, word]| word)).cloned();
+    *words = kept.chain(files.into_iter().map(str::to_owned)).collect();
+}
