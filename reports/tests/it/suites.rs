@@ -114,6 +114,28 @@ fn pytest_says_how_slow_a_machine_must_be() {
 }
 
 #[test]
+#[ignore = "slow: about 300 runs of Python"]
+fn a_cause_tells_a_longer_sleep_from_a_fix_and_an_order_from_chance() {
+    needs_programs!();
+    let Some(project) = Project::of("flakes", "/usr/bin/python3 -V") else { return };
+    let tests = project.tests("--seeds 24 -- /usr/bin/python3 -m unittest");
+    let test = |name: &str| &tests[&format!("test_flakes.Flakes.test_{name}")];
+    for (name, margin_ms) in [("sleep", 50), ("longer_sleep", 200), ("timeout", 50)] {
+        project.is_flaky(test(name), "slow-machine", "AssertionError");
+        let delay_ms = test(name)["cause"]["delay-ns"].as_u64().unwrap() / 1_000_000;
+        assert!(delay_ms.abs_diff(margin_ms) <= margin_ms / 10, "{}", test(name));
+    }
+    assert_eq!(test("join")["verdict"], "passed");
+    project.is_flaky(test("dice"), "chance", "not less than 0.5");
+    project.is_flaky(test("no_wait"), "race", "test_flakes.py:27: ");
+    let cause = &test("no_wait")["cause"];
+    assert!(
+        cause["passes-with-stalls"] == true && cause["stalls"].to_string().contains("test_no_wait"),
+        "{cause}"
+    );
+}
+
+#[test]
 #[ignore = "slow: builds tests in Go"]
 fn go_has_each_kind_of_flake_also_behind_long_tests() {
     needs_programs!();

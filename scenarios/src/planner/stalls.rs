@@ -16,6 +16,8 @@ const ON: &str = MODES[2];
 const FAULT: &str = "stalls";
 /// With one core, Go and other runtimes would run nothing else while a thread is held.
 const CORES: u32 = 4;
+/// From this remainder of a seed by 12 on, one stall of each test may be as long as a pause.
+const FIRST_LONG: u64 = 7;
 
 fn key(role: &str) -> String {
     format!("{role}.{KEY}")
@@ -53,23 +55,31 @@ fn vary_suites(plan: &mut Plan) {
         |role: &&str| Runner::of(&plan.settings, role).is_some() && !plan.settings.contains_key(&key(role));
     for role in Vec::from_iter(program_roles(&plan.settings).filter(is_open).map(str::to_owned)) {
         let kind = SeedKind::of(plan.seed);
-        plan.settings.insert(key(&role), if kind == SeedKind::Stalls { ON } else { OFF }.to_owned());
         let longest =
             plan.settings.get(&format!("{role}.{LONGEST_PAUSE}")).map_or(PAUSE_DEFAULT, String::as_str);
-        if let (SeedKind::Pauses, Ok(longest_ns @ 1..)) = (kind, sim::duration_text::parse(longest)) {
-            let nodes = plan.nodes.iter().filter(|node| node.role == role).map(|node| node.name.clone());
-            let mut stall = Stall::on(nodes.collect());
-            (stall.together, stall.longest_ns) = (true, longest_ns);
-            let (name, inject) = (format!("pauses-of-{role}"), Inject::Stall(stall));
-            plan.faults.push(Fault {
-                name,
-                start_ns: 0,
-                end_ns: plan.duration_ns,
-                after: None,
-                shared: None,
-                inject,
-            });
-        }
+        let longest_ns = sim::duration_text::parse(longest).unwrap_or(0);
+        let nodes = plan.nodes.iter().filter(|node| node.role == role).map(|node| node.name.clone());
+        let mut stall = Stall::on(nodes.collect());
+        // Only a runner tells where a test begins, and each test gets one long stall.
+        let has_long = plan.seed % 12 >= FIRST_LONG
+            && longest_ns > stall.longest_ns
+            && Runner::of(&plan.settings, &role) != Some(Runner::ExitCode);
+        let (mode, name) = match kind {
+            SeedKind::Stalls if has_long => (READY, Some("stalls")),
+            SeedKind::Stalls => (ON, None),
+            SeedKind::Pauses if longest_ns > 0 => (OFF, Some("pauses")),
+            _ => (OFF, None),
+        };
+        plan.settings.insert(key(&role), mode.to_owned());
+        (stall.together, stall.longest_ns) = (kind == SeedKind::Pauses, longest_ns);
+        plan.faults.extend(name.map(|name| Fault {
+            name: format!("{name}-of-{role}"),
+            start_ns: 0,
+            end_ns: plan.duration_ns,
+            after: None,
+            shared: None,
+            inject: Inject::Stall(stall),
+        }));
     }
 }
 

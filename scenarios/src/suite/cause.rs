@@ -1,15 +1,17 @@
 //! Finds out which kind of flake a failure is, by taking away and shortening its stalls or pauses.
 //!
-//! To find a cause, hogwash makes at most 70 runs for each kind of seed, within a minute. If a test fails in several ways,
-//! chance comes first. Next is a race that needs less than a millisecond, then a slow machine, then any other race. A failure
-//! that needs more than three stalls, and 5 ms in all, counts as a slow machine.
+//! To find a cause, hogwash makes at most 70 runs for each kind of seed, within a minute. Computing takes no time in the
+//! simulation, so a moment is enough for a race. A stall that must be longer waits for a timer, and means a slow machine.
+//! If a test fails in several ways, what needs no delay comes first, then a race, and then a slow machine.
 #![expect(clippy::disallowed_types, reason = "the search has a time limit")]
 
-use super::trial::{Bench, Held, Trial};
+use super::trial::{Bench, Held, TestEnd, Trial};
 use crate::shrink::stalls::{Lists, fewest_picks};
 use sim::fault::Inject;
 use sim::fault::stalls::Pick;
+use sim::plan::Plan;
 use sim::suite::{SeedKind, Step};
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
@@ -20,7 +22,13 @@ const RUNS_MAX: usize = 70;
 const FEW: usize = 3;
 const SLOW_NS: u64 = 5_000_000;
 /// A thread of any machine may lose its core for this long.
-const MOMENT_NS: u64 = 1_000_000;
+const MOMENT_NS: u64 = 500_000;
+/// The most stalls that are tried in place of all others.
+const SINGLES_MAX: usize = 4;
+/// The most other stalls, and then other seeds, that are tried on a test that fails without any.
+const REDRAWS_MAX: u64 = 8;
+/// A stall must let that test pass on this many other seeds. On one, it may only have changed a random number.
+const PROOFS: usize = 3;
 /// A pause up to this length only changes the order of threads.
 const NO_PAUSE_NS: u64 = 50_000;
 const SHORTEST_NS: u64 = 1000;
@@ -30,7 +38,7 @@ const SHORTEST_NS: u64 = 1000;
 pub enum Kind {
     /// It fails without any delay, by random numbers or the order of threads.
     Chance,
-    /// It fails if time passes while the program doesn't run.
+    /// It fails if time passes while the program, or one of its threads, doesn't run.
     SlowMachine,
     /// It fails if one thread is overtaken, or a race detector has seen that this may happen.
     Race,
@@ -51,7 +59,9 @@ pub struct Cause {
     pub seen: Arc<Trial>,
     /// That run with only the stalls or pauses that the failure needs.
     pub smallest: Arc<Trial>,
-    /// Whether runs or time ran out, so that it may need less.
+    /// If it is a race that the test loses without any stall: the stalls that let it pass.
+    pub cures: Vec<Held>,
+    /// Whether it may need a shorter delay, which wasn't tried.
     pub is_rough: bool,
 }
 
@@ -61,74 +71,160 @@ struct Search<'a> {
     seen: &'a Arc<Trial>,
     name: &'a str,
     until: Instant,
+    /// The plan that gets the lists, and whether they should let the test pass.
+    plan: Plan,
+    wants_pass: bool,
+    /// By list, the runs of that plan.
     tried: BTreeMap<String, Option<Arc<Trial>>>,
+    runs: usize,
     is_spent: bool,
 }
 
+fn picks_of<'a>(all: impl IntoIterator<Item = &'a Held>) -> Vec<Pick> {
+    all.into_iter().map(|held| held.pick.clone()).collect()
+}
+
+fn lasting(pick: &Pick, length_ns: u64) -> Pick {
+    Pick::new(&pick.node, pick.site, pick.visit, length_ns)
+}
+
+/// `picks`, with none longer than a moment.
+fn brief(picks: &[Pick]) -> Vec<Pick> {
+    picks.iter().map(|pick| lasting(pick, pick.length_ns.min(MOMENT_NS))).collect()
+}
+
 impl Search<'_> {
+    /// Runs `plan` with the stalls `only`, or with those that it draws if that is empty.
+    fn run(&mut self, mut plan: Plan, only: &str) -> Option<Arc<Trial>> {
+        self.is_spent |= self.runs >= RUNS_MAX || Instant::now() >= self.until;
+        (!self.is_spent).then_some(())?;
+        self.runs += 1;
+        for fault in &mut plan.faults {
+            if let Inject::Stall(stall) = &mut fault.inject {
+                only.clone_into(&mut stall.only);
+            }
+        }
+        self.bench.run(plan, None).ok().map(|trial| Arc::new(Trial { output: Vec::new(), ..trial }))
+    }
+
     fn trial(&mut self, picks: &[Pick]) -> Option<Arc<Trial>> {
         let only = Pick::text(picks);
         if let Some(known) = self.tried.get(&only) {
             return known.clone();
         }
-        self.is_spent |= self.tried.len() >= RUNS_MAX || Instant::now() >= self.until;
-        (!self.is_spent).then_some(())?;
-        let mut plan = self.seen.plan.clone();
-        for fault in &mut plan.faults {
-            if let Inject::Stall(stall) = &mut fault.inject {
-                stall.only.clone_from(&only);
-            }
-        }
-        let trial =
-            self.bench.run(plan, None).ok().map(|trial| Arc::new(Trial { output: Vec::new(), ..trial }));
+        let trial = self.run(self.plan.clone(), &only);
         self.tried.insert(only, trial.clone());
         trial
     }
 
-    /// The run with `picks`, if the test fails there as it was seen to.
-    fn failing(&mut self, picks: &[Pick]) -> Option<Arc<Trial>> {
-        let seen = self.seen;
-        let wanted = seen.failure(self.name)?.shape();
-        self.trial(picks).filter(|trial| trial.failure(self.name).is_some_and(|end| end.shape() == wanted))
+    fn passes(&self, trial: &Trial) -> bool {
+        trial.tests.get(self.name).is_some_and(|end| end.step == Step::Pass)
+    }
+
+    /// Whether the test fails in `trial` as it was seen to.
+    fn fails_alike(&self, trial: &Trial) -> bool {
+        trial.failure(self.name).map(TestEnd::shape) == self.seen.failure(self.name).map(TestEnd::shape)
+    }
+
+    /// The run with `picks`, if the test ends there as is wanted.
+    fn wanted(&mut self, picks: &[Pick]) -> Option<Arc<Trial>> {
+        let trial = self.trial(picks)?;
+        if self.wants_pass { self.passes(&trial) } else { self.fails_alike(&trial) }.then_some(trial)
+    }
+
+    /// The stalls of `trial` during the test, and those up to its end.
+    fn spans<'a>(&self, trial: &'a Trial) -> Option<[Vec<&'a Held>; 2]> {
+        let span_ns = &trial.tests.get(self.name)?.span_ns;
+        let since =
+            |from_ns| trial.held.iter().filter(move |held| (from_ns..=span_ns.end).contains(&held.at_ns));
+        Some([since(span_ns.start).collect(), since(0).collect()])
+    }
+
+    /// One of the stalls that lasted longest, if that does the same as `all` when it lasts for `length_ns`.
+    fn single(&mut self, all: &[&Held], length_ns: u64) -> Option<Vec<Pick>> {
+        let mut longest = all.to_vec();
+        longest.sort_by_key(|held| Reverse(held.lasted_ns));
+        let singles = longest.iter().take(SINGLES_MAX).map(|held| vec![lasting(&held.pick, length_ns)]);
+        singles.into_iter().find(|single| self.wanted(single).is_some())
+    }
+
+    /// As few of the seed's stalls as fail. A race comes before a slow machine, and one long stall says more than many.
+    fn fewest(&mut self, are_pauses: bool) -> Option<Vec<Pick>> {
+        let [during, since_start] = self.spans(self.seen)?;
+        if !are_pauses {
+            let short = brief(&picks_of(during.iter().copied()));
+            if self.wanted(&short).is_some() {
+                return Some(
+                    self.single(&during, MOMENT_NS).unwrap_or_else(|| fewest_picks(self, short, false)),
+                );
+            } else if let Some(single) = self.single(&during, during.iter().map(|held| held.lasted_ns).sum())
+            {
+                return Some(single);
+            }
+        }
+        let all =
+            [during, since_start].map(picks_of).into_iter().find(|picks| self.wanted(picks).is_some())?;
+        let picks = fewest_picks(self, all, are_pauses);
+        let length_ns = picks.iter().map(|pick| pick.length_ns).sum();
+        let mut singles = picks.iter().rev().take(SINGLES_MAX).map(|pick| vec![lasting(pick, length_ns)]);
+        let single = singles.find(|single| are_pauses && self.wanted(single).is_some());
+        Some(single.unwrap_or(picks))
     }
 
     /// The run with the fewest and shortest stalls that still fails.
     fn smallest(&mut self) -> Option<Arc<Trial>> {
-        if let Some(plain) = self.failing(&[]) {
+        if let Some(plain) = self.wanted(&[]) {
             return Some(plain);
         }
-        let (seen, are_pauses) = (self.seen, self.seen.kind() == SeedKind::Pauses);
-        let span_ns = &seen.failure(self.name)?.span_ns;
-        let since = |from_ns: u64| {
-            let during = seen.held.iter().filter(|held| (from_ns..=span_ns.end).contains(&held.at_ns));
-            Vec::from_iter(during.map(|held| held.pick.clone()))
-        };
-        let all = [since(span_ns.start), since(0)].into_iter().find(|picks| self.failing(picks).is_some())?;
-        let mut picks = fewest_picks(self, all, are_pauses);
-        if are_pauses && picks.len() > 1 {
-            // One pause says more than several, even if it must be longer.
-            let length_ns = picks.iter().map(|pick| pick.length_ns).sum();
-            let mut singles =
-                picks.iter().rev().map(|pick| vec![Pick::new(&pick.node, pick.site, pick.visit, length_ns)]);
-            picks = singles.find(|single| self.failing(single).is_some()).unwrap_or_else(|| picks.clone());
-        }
+        let are_pauses = self.seen.kind() == SeedKind::Pauses;
+        let mut picks = self.fewest(are_pauses)?;
         for index in (0..picks.len()).rev().take(if picks.len() <= FEW { FEW } else { 0 }) {
-            self.shorten(&mut picks, index);
+            self.shorten(&mut picks, index, if are_pauses { NO_PAUSE_NS } else { MOMENT_NS });
         }
         if are_pauses && picks.len() == 1 {
             self.delay(&mut picks[0]);
         }
-        self.failing(&picks)
+        self.wanted(&picks)
     }
 
-    /// Finds the least length of one of `picks`, to within a sixteenth.
-    fn shorten(&mut self, picks: &mut [Pick], index: usize) {
+    /// The stalls that let a test pass which fails without any. They tell the order of threads from random numbers.
+    fn cures(&mut self) -> Option<Vec<Held>> {
+        let seeds = |first: u64| (1..=REDRAWS_MAX).map(move |step| first.wrapping_add(step));
+        let with_seed = |search: &Self, seed| {
+            let mut plan = search.seen.plan.clone();
+            plan.seed = seed;
+            plan
+        };
+        let none = Pick::text(&[]);
+        let passing = seeds(self.seen.plan.seed).find_map(|seed| {
+            let trial = self.run(with_seed(self, seed), "").filter(|trial| self.passes(trial))?;
+            self.run(with_seed(self, seed), &none).filter(|plain| self.fails_alike(plain)).and(Some(trial))
+        })?;
+        (self.plan, self.wants_pass, self.tried) = (passing.plan.clone(), true, BTreeMap::new());
+        let [during, _] = self.spans(&passing)?;
+        let short = brief(&picks_of(during.iter().copied()));
+        let picks = self.single(&during, MOMENT_NS).or_else(|| {
+            self.wanted(&short)?;
+            Some(fewest_picks(self, short, false)).filter(|picks| picks.len() <= FEW)
+        })?;
+        let (cured, only) = (self.wanted(&picks)?, Pick::text(&picks));
+        let proofs = seeds(passing.plan.seed).filter_map(|seed| {
+            self.run(with_seed(self, seed), &none).filter(|plain| self.fails_alike(plain))?;
+            // Another seed may not sample that site.
+            let trial = self.run(with_seed(self, seed), &only).filter(|trial| !trial.held.is_empty())?;
+            Some(self.passes(&trial))
+        });
+        (proofs.take(PROOFS).take_while(|passes| *passes).count() == PROOFS).then(|| cured.held.clone())
+    }
+
+    /// Finds the least length of one of `picks` to within a sixteenth, unless `enough_ns` or less will do.
+    fn shorten(&mut self, picks: &mut [Pick], index: usize, enough_ns: u64) {
         let (mut passes_ns, mut fails_ns) = (0, picks[index].length_ns);
-        while fails_ns - passes_ns > SHORTEST_NS.max(fails_ns / 16) {
+        while fails_ns > enough_ns && fails_ns - passes_ns > fails_ns / 16 {
             let middle_ns =
                 ((passes_ns as f64 * fails_ns as f64).sqrt() as u64).next_multiple_of(SHORTEST_NS);
-            picks[index].length_ns = middle_ns.max(passes_ns + SHORTEST_NS);
-            *if self.failing(picks).is_some() { &mut fails_ns } else { &mut passes_ns } =
+            picks[index].length_ns = middle_ns.max(enough_ns);
+            *if self.wanted(picks).is_some() { &mut fails_ns } else { &mut passes_ns } =
                 picks[index].length_ns;
         }
         picks[index].length_ns = fails_ns;
@@ -140,7 +236,7 @@ impl Search<'_> {
         while step_us * 16_000 > pause.length_ns {
             let visit = pause.visit.saturating_add(u32::try_from(step_us).unwrap_or(u32::MAX));
             let later = Pick::new(&pause.node, pause.site, visit, pause.length_ns - step_us * 1000);
-            if self.failing(std::slice::from_ref(&later)).is_some_and(|trial| !trial.held.is_empty()) {
+            if self.wanted(std::slice::from_ref(&later)).is_some_and(|trial| !trial.held.is_empty()) {
                 *pause = later;
             }
             step_us /= 2;
@@ -150,11 +246,11 @@ impl Search<'_> {
 
 impl Lists for Search<'_> {
     fn first(&mut self, lists: &[Vec<Pick>]) -> Option<usize> {
-        lists.iter().position(|picks| self.failing(picks).is_some())
+        lists.iter().position(|picks| self.wanted(picks).is_some())
     }
 
     fn made(&mut self, picks: &[Pick]) -> Option<Vec<Pick>> {
-        Some(self.trial(picks)?.held.iter().map(|held| held.pick.clone()).collect())
+        Some(picks_of(&self.trial(picks)?.held))
     }
 }
 
@@ -164,25 +260,31 @@ impl Cause {
         let is_detected = seen.failure(name)?.step == Step::Race;
         if is_detected || seen.kind() == SeedKind::Plain {
             let kind = if is_detected { Kind::Race } else { Kind::Chance };
-            return Some(Self { kind, seen: seen.clone(), smallest: seen.clone(), is_rough: false });
+            let (smallest, cures) = (seen.clone(), Vec::new());
+            return Some(Self { kind, seen: seen.clone(), smallest, cures, is_rough: false });
         }
-        let mut search = Search { bench, seen, name, until, tried: BTreeMap::new(), is_spent: false };
+        let (plan, tried) = (seen.plan.clone(), BTreeMap::new());
+        let mut search =
+            Search { bench, seen, name, until, plan, wants_pass: false, tried, runs: 0, is_spent: false };
         let smallest = search.smallest()?;
         let (count, delay_ns) = (smallest.held.len(), delay_ns(&smallest.held));
+        let is_plain = count == 0 && seen.kind() == SeedKind::Stalls;
+        let cures = is_plain.then(|| search.cures()).flatten().unwrap_or_default();
+        let is_brief = smallest.held.iter().all(|held| held.lasted_ns <= MOMENT_NS);
         let kind = match seen.kind() {
-            _ if count == 0 => Kind::Chance,
+            _ if count == 0 && cures.is_empty() => Kind::Chance,
             SeedKind::Pauses if delay_ns <= NO_PAUSE_NS => Kind::Chance,
             SeedKind::Pauses => Kind::SlowMachine,
-            // Without the time to remove stalls, their number says nothing.
-            _ if count > FEW && search.is_spent && search.tried.len() < RUNS_MAX => return None,
-            _ if count > FEW && delay_ns >= SLOW_NS => Kind::SlowMachine,
+            // Without the time to remove or shorten stalls, their number and length say nothing.
+            _ if search.is_spent && search.runs < RUNS_MAX && (count > FEW || !is_brief) => return None,
+            _ if count > FEW && delay_ns >= SLOW_NS || count <= FEW && !is_brief => Kind::SlowMachine,
             _ => Kind::Race,
         };
-        Some(Self { kind, seen: seen.clone(), smallest, is_rough: search.is_spent })
+        let is_rough = search.is_spent || kind == Kind::Race;
+        Some(Self { kind, seen: seen.clone(), smallest, cures, is_rough })
     }
 
-    /// The mildest cause among the failures of the test `name`, which `failure` has by the kind of their seed. A stall that must be
-    /// long is a slow machine, if a pause does the same.
+    /// The mildest cause among the failures of the test `name`, which `failure` has by the kind of their seed.
     pub(super) fn mildest<'a>(
         bench: Bench<'_>,
         failure: impl Fn(SeedKind) -> Option<&'a Arc<Trial>>,
@@ -190,10 +292,15 @@ impl Cause {
         until: Instant,
     ) -> Option<Self> {
         let of = |kind| Self::of(bench, failure(kind)?, name, until);
-        of(SeedKind::Plain).or_else(|| match of(SeedKind::Stalls) {
-            Some(cause) if cause.delay_ns() < MOMENT_NS || cause.is_detected(name) => Some(cause),
-            of_stalls => of(SeedKind::Pauses).or(of_stalls),
-        })
+        match of(SeedKind::Stalls) {
+            Some(cause) if !cause.cures.is_empty() => Some(cause),
+            _ if failure(SeedKind::Plain).is_some() => of(SeedKind::Plain),
+            Some(cause) if cause.kind != Kind::SlowMachine => Some(cause),
+            of_stalls => [of_stalls, of(SeedKind::Pauses)]
+                .into_iter()
+                .flatten()
+                .min_by_key(|cause| (cause.smallest.held.len().max(1), cause.delay_ns())),
+        }
     }
 
     /// The sum of the stalls or pauses that it needs.
@@ -208,5 +315,5 @@ impl Cause {
 }
 
 fn delay_ns(all: &[Held]) -> u64 {
-    all.iter().map(|held| held.pick.length_ns).sum()
+    all.iter().map(|held| held.lasted_ns).sum()
 }

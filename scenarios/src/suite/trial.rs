@@ -34,6 +34,8 @@ pub struct Held {
     pub pick: Pick,
     /// When it began.
     pub at_ns: u64,
+    /// How long it lasted. Another stall may end it early.
+    pub lasted_ns: u64,
     /// Such as `before an atomic instruction`.
     pub moment: String,
     /// The calls of its thread, as [`Frame::list`] reads them.
@@ -95,9 +97,15 @@ impl Seen {
                 self.held.push(Held {
                     pick,
                     at_ns: event.at_ns,
+                    lasted_ns: *length_ns,
                     moment: moment.clone(),
                     stack: stack.clone(),
                 });
+            }
+            Fact::Resume { .. } => {
+                if let Some(held) = self.held.last_mut() {
+                    held.lasted_ns = held.lasted_ns.min(event.at_ns - held.at_ns);
+                }
             }
             Fact::Test { name, step, detail } => {
                 let Some(step) = Step::named(step) else { return };

@@ -46,7 +46,7 @@ impl Status {
 pub struct Test {
     /// By whether it ran alone, and by the kind of the seed.
     rates: BTreeMap<(bool, SeedKind), Rate>,
-    /// The first run of each of those in which it failed.
+    /// The mildest run of each of those in which it failed.
     failures: BTreeMap<(bool, SeedKind), Arc<Trial>>,
     /// The seeds on which it failed.
     pub seeds: BTreeSet<u64>,
@@ -81,7 +81,12 @@ impl Test {
             rate.failed += 1;
             self.is_outside |= end.is_outside;
             self.seeds.insert(trial.plan.seed);
-            self.failures.entry(key).or_insert_with(|| trial.clone());
+            // A long stall would hide a race that a later seed shows.
+            let longest_ns = |trial: &Trial| trial.held.iter().map(|held| held.lasted_ns).max();
+            let kept = self.failures.entry(key).or_insert_with(|| trial.clone());
+            if longest_ns(trial) < longest_ns(kept) {
+                *kept = trial.clone();
+            }
             let line = || end.detail.lines().next().unwrap_or_default().to_owned();
             self.messages.entry(format!("{:?}", end.shape())).or_insert_with(line);
         }
@@ -122,7 +127,7 @@ impl Test {
         }
     }
 
-    /// Its first failing run of this `kind`, alone if it fails alone.
+    /// Its mildest failing run of this `kind`, alone if it fails alone.
     pub fn failure_with(&self, kind: SeedKind) -> Option<&Arc<Trial>> {
         [true, false].into_iter().find_map(|is_alone| self.failures.get(&(is_alone, kind)))
     }

@@ -75,9 +75,14 @@ fn frames_of(project: &Project, cause: &Cause, held: &Held) -> Vec<Frame> {
     own_frames(project, &cause.smallest, &Frame::list(&held.stack)).1
 }
 
+/// The stalls that fail the test, or else those that let it pass.
+fn shown(cause: &Cause) -> &[Held] {
+    if cause.cures.is_empty() { &cause.smallest.held } else { &cause.cures }
+}
+
 /// The kind of flake that the test `name` is, how long a delay it needs, and where.
 pub(super) fn lines(project: &Project, cause: &Cause, name: &str) -> Vec<String> {
-    let (held, delay) = (&cause.smallest.held, readable(cause.delay_ns()));
+    let (held, delay) = (shown(cause), readable(cause.delay_ns()));
     let delay = if cause.is_rough { format!("{delay} or less") } else { delay };
     let is_paused = cause.seen.kind() == SeedKind::Pauses;
     let into = |held: &Held| match cause
@@ -89,7 +94,7 @@ pub(super) fn lines(project: &Project, cause: &Cause, name: &str) -> Vec<String>
         Some(since_ns) => format!("{} after its start", readable(since_ns)),
         None => "during an earlier test".to_owned(),
     };
-    let sentence = match (cause.kind, &held[..]) {
+    let sentence = match (cause.kind, held) {
         (Kind::Chance, _) => {
             return vec![
                 "cause: chance. It fails without any delay, by random numbers or the order of threads."
@@ -108,11 +113,18 @@ pub(super) fn lines(project: &Project, cause: &Cause, name: &str) -> Vec<String>
                 counted(held.len(), "pause")
             )
         }
+        (Kind::SlowMachine, [_]) => format!(
+            "a slow machine. It fails if one thread is held for {delay}, while time passes for the others."
+        ),
         (Kind::SlowMachine, _) => {
             return vec![format!(
                 "cause: a slow machine. It fails if threads are held {} times, for {delay} in all.",
                 held.len()
             )];
+        }
+        (Kind::Race, _) if !cause.cures.is_empty() => {
+            "a race. It fails without any delay, and passes if a thread that comes too early is held."
+                .to_owned()
         }
         (Kind::Race, [_]) => format!("a race. It fails if one thread is held for {delay}."),
         (Kind::Race, _) => {
@@ -123,7 +135,7 @@ pub(super) fn lines(project: &Project, cause: &Cause, name: &str) -> Vec<String>
     for one in &held[held.len().saturating_sub(STALLS_MAX)..] {
         let frames = frames_of(project, cause, one);
         if !is_paused {
-            lines.push(format!("  held for {} {}", readable(one.pick.length_ns), one.moment));
+            lines.push(format!("  held for {} {}", readable(one.lasted_ns), one.moment));
         } else if !frames.is_empty() {
             lines.push("  the test waits meanwhile".to_owned());
         }
@@ -135,10 +147,11 @@ pub(super) fn lines(project: &Project, cause: &Cause, name: &str) -> Vec<String>
 pub(super) fn json(project: &Project, cause: &Cause) -> Value {
     let stall = |held: &Held| {
         let frames = Vec::from_iter(frames_of(project, cause, held).iter().map(ToString::to_string));
-        json!({"at-ns": held.at_ns, "length-ns": held.pick.length_ns, "moment": held.moment, "frames": frames})
+        json!({"at-ns": held.at_ns, "length-ns": held.lasted_ns, "moment": held.moment, "frames": frames})
     };
     let is_needed = cause.kind != Kind::Chance && !std::sync::Arc::ptr_eq(&cause.seen, &cause.smallest);
-    let held = if is_needed { &cause.smallest.held[..] } else { &[] };
+    let held = if is_needed { shown(cause) } else { &[] };
     let stalls = Vec::from_iter(held[held.len().saturating_sub(STALLS_MAX)..].iter().map(stall));
-    json!({"kind": cause.kind.word(), "delay-ns": if is_needed { cause.delay_ns() } else { 0 }, "stalls": stalls})
+    json!({"kind": cause.kind.word(), "delay-ns": if is_needed { cause.delay_ns() } else { 0 }, "stalls": stalls,
+        "passes-with-stalls": !cause.cures.is_empty()})
 }

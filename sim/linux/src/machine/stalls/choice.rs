@@ -4,6 +4,7 @@
 
 use super::style::Style;
 use super::{hash_text, now_ns};
+use sim::fault::Stall;
 use sim::fault::stalls::{Active, Pick};
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,6 +25,9 @@ const SPARED: u64 = 12;
 /// The number of recent samples whose weights a sample is compared with.
 const RECENT: u64 = 256;
 pub(super) const SHORTEST_NS: u64 = 1000;
+/// The long stalls to expect while the number of a test's sites grows by the factor e, from [`FEW_SITES`] on.
+const LONG_BY_SITES: f64 = 0.5;
+const FEW_SITES: f64 = 8.0;
 /// The delay of a trap that returns when no thread is held.
 const AFTER_STALL: u64 = u64::MAX;
 
@@ -91,6 +95,7 @@ pub(super) struct Chooser {
     /// The samples that are left, in turns.
     turns: Cell<u64>,
     budget: RefCell<Budget>,
+    long: Cell<Long>,
     /// How often threads were found spinning in this stall, since one did something else.
     pub(super) spins: Cell<u32>,
 }
@@ -107,6 +112,15 @@ struct Budget {
     held_until_ns: u64,
     /// Samples of sites that aren't chosen.
     spared: u64,
+}
+
+/// A test has at most one stall that is longer than usual, since a burst of those would fail any timeout.
+#[derive(Clone, Copy, Default)]
+struct Long {
+    /// The samples so far. Later visits of a site count less.
+    sites: f64,
+    /// The end of that stall, once it has begun.
+    until_ns: Option<u64>,
 }
 
 /// What the samples of chosen sites have been like.
@@ -169,6 +183,7 @@ impl Chooser {
                 visits: RefCell::default(),
                 spins: Cell::new(0),
                 weights: RefCell::default(),
+                long: Cell::default(),
                 streaks: RefCell::default(),
                 turns: Cell::new(prices.first_turns(&active)),
                 prices: Cell::new(prices),
@@ -195,6 +210,7 @@ impl Chooser {
         self.turns.set(OF_SUITE.first_turns(&self.active));
         self.weights.take();
         self.streaks.take();
+        self.long.take();
         let (is_free, mut budget) = (self.held().is_none(), self.budget.borrow_mut());
         (budget.credit_ns, budget.spared) = (u64::MAX, 0);
         if is_free {
@@ -250,6 +266,8 @@ impl Chooser {
         budget.held_until_ns -= unused_ns;
         budget.credit_ns = budget.credit_ns.saturating_add(unused_ns);
         budget.left_ns = budget.left_ns.saturating_add(unused_ns);
+        // A long stall that all others have only waited for has tested nothing.
+        self.long.update(|long| Long { until_ns: long.until_ns.filter(|_| !self.is_long_now()), ..long });
     }
 
     /// Counts a sample of `site`. Returns its number, and the stall if there is one. `has_rival` tells whether another thread of
@@ -266,11 +284,14 @@ impl Chooser {
         let length_ns = match &self.only {
             _ if standing == Standing::Foreign => None,
             Some(only) => only.get(&[site, visit]).copied(),
-            None => Some(self.length_ns(site, visit)).filter(|length_ns| {
-                let has_rival = has_rival(now_ns().saturating_add(*length_ns));
-                (has_rival || self.active.nodes > 1)
-                    && self.is_drawn(thread, site, visit, standing)
-                    && self.has_credit(has_rival)
+            None if self.is_long_now() => None,
+            None => self.long_ns(site, visit, &has_rival).or_else(|| {
+                Some(self.length_ns(site, visit)).filter(|length_ns| {
+                    let has_rival = has_rival(now_ns().saturating_add(*length_ns));
+                    (has_rival || self.active.nodes > 1)
+                        && self.is_drawn(thread, site, visit, standing)
+                        && self.has_credit(has_rival)
+                })
             }),
         };
         let left_ns = self.budget.borrow().left_ns;
@@ -278,6 +299,9 @@ impl Chooser {
             return (visit, None);
         };
         self.release();
+        if length_ns > self.usual_ns() {
+            self.long.update(|long| Long { until_ns: Some(now_ns().saturating_add(length_ns)), ..long });
+        }
         self.spins.set(0);
         self.turns.update(|turns| turns.saturating_sub(self.prices.get().stall_turns));
         let mut budget = self.budget.borrow_mut();
@@ -286,6 +310,27 @@ impl Chooser {
         budget.held_visit = visit;
         (budget.held, budget.held_until_ns) = (thread, now_ns().saturating_add(length_ns));
         (visit, Some(Chosen { fault: self.active.fault, site, visit, length_ns }))
+    }
+
+    /// The longest of its stalls, apart from the [`Long`] one.
+    fn usual_ns(&self) -> u64 {
+        let longest_ns = self.active.stall.longest_ns;
+        if self.test.get() == 0 { longest_ns } else { longest_ns.min(Stall::on(Vec::new()).longest_ns) }
+    }
+
+    fn is_long_now(&self) -> bool {
+        self.long.get().until_ns.is_some_and(|until_ns| until_ns > now_ns())
+    }
+
+    /// The length of the test's [`Long`] stall, if this sample becomes that.
+    fn long_ns(&self, site: u32, visit: u32, has_rival: impl Fn(u64) -> bool) -> Option<u64> {
+        let (longest_ns, long) = (self.active.stall.longest_ns, self.long.get());
+        let is_open = longest_ns > self.usual_ns() && long.until_ns.is_none();
+        (is_open && has_rival(now_ns().saturating_add(longest_ns))).then_some(())?;
+        let weight = f64::from(visit).recip();
+        self.long.set(Long { sites: long.sites + weight, ..long });
+        let chance = LONG_BY_SITES * weight / (long.sites + FEW_SITES);
+        ((self.draw(10, site, visit) as f64) < chance * u64::MAX as f64).then_some(longest_ns)
     }
 
     fn is_drawn(&self, thread: i32, site: u32, visit: u32, standing: Standing) -> bool {
@@ -305,12 +350,12 @@ impl Chooser {
 
     fn has_credit(&self, has_rival: bool) -> bool {
         let (mut budget, now_ns, stall) = (self.budget.borrow_mut(), now_ns(), &self.active.stall);
-        let most_ns = stall.longest_ns.saturating_mul(BURST);
+        let most_ns = self.usual_ns().saturating_mul(BURST);
         let earned_ns = ((now_ns - budget.counted_ns) as f64 * stall.share) as u64;
         (budget.credit_ns, budget.counted_ns) =
             (budget.credit_ns.saturating_add(earned_ns).min(most_ns), now_ns);
         // A program that starts with one thread must not use up the time of its later ones.
-        budget.credit_ns >= if has_rival { stall.longest_ns } else { most_ns }
+        budget.credit_ns >= if has_rival { self.usual_ns() } else { most_ns }
     }
 
     fn eager(&self) -> u32 {
@@ -324,9 +369,9 @@ impl Chooser {
     /// Each order of magnitude is equally likely. In whole microseconds.
     fn length_ns(&self, site: u32, visit: u32) -> u64 {
         let (least, count) = self.style.halvings;
-        let most_ns = self.active.stall.longest_ns >> (least + self.draw(3, site, visit) % count);
+        let most_ns = self.usual_ns() >> (least + self.draw(3, site, visit) % count);
         let length_ns = most_ns - self.draw(4, site, visit) % (most_ns / 2 + 1);
-        (length_ns / 1000 * 1000).max(SHORTEST_NS).min(self.active.stall.longest_ns)
+        (length_ns / 1000 * 1000).max(SHORTEST_NS).min(self.usual_ns())
     }
 
     /// The time until the instruction `place` is sampled again, after this `visit` of one of its sites. Samples come in short

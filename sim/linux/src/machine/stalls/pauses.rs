@@ -1,7 +1,10 @@
 //! Stalls that hold all threads of a node together, as a slow machine does.
 //!
-//! Nobody knows how long a test will run, so each order of magnitude of its time gets as many pauses. A pause's site is its
-//! test, and its visit is the microsecond of that test, without earlier pauses. So it stays in place if those are removed.
+//! Nobody knows how long a test will run, so each order of magnitude of its time gets as many pauses. Some make a timer late, and
+//! some fall into the work that follows it, where new timeouts have just begun.
+//!
+//! A pause's visit is the microsecond of its test, without earlier pauses. So it stays in place if those are removed. Its site is
+//! the test's, plus the number of earlier turns in that microsecond.
 
 use super::choice::mix;
 use super::{hash_text, now_ns};
@@ -14,6 +17,10 @@ use std::time::Duration;
 const BY_TIME: f64 = 0.7;
 const BY_TURNS: f64 = 0.2;
 const SHORT_US: f64 = 5000.0;
+/// A wait brings as many pauses again up to 2 to the power of this many turns later.
+const LATER_DOUBLINGS: u64 = 6;
+/// The most turns of one microsecond that have a site.
+const TURNS_MAX: u32 = 4096;
 /// A pause is as long as the longest, halved fewer times than this.
 const HALVINGS: u64 = 5;
 /// After a pause, the threads go on in a random order within this time.
@@ -23,9 +30,11 @@ const SPREAD_NS: u64 = 50_000;
 pub(super) struct Pauses {
     /// When the test began, plus the pauses since then.
     begun_ns: Option<u64>,
-    /// The microsecond of its last turn, and the number of those with a turn.
-    last_us: Option<u32>,
+    /// The microsecond of its last turn, and the number of earlier turns in that.
+    last: Option<(u32, u32)>,
     turns: u32,
+    /// The turn at which a wait has planned a pause.
+    planned: Option<u32>,
     until_ns: u64,
     paused_ns: u64,
     /// If the plan lists the pauses: those of this node that are left.
@@ -34,30 +43,41 @@ pub(super) struct Pauses {
 
 impl Pauses {
     pub(super) fn begin_test(&mut self) {
-        (self.begun_ns, self.last_us, self.turns) = (None, None, 0);
+        (self.begun_ns, self.last, self.turns, self.planned) = (None, None, 0, None);
     }
 
-    /// The visit and the length of the pause that begins now, if one does.
-    fn choose(&mut self, active: &Active, node: &str, site: u32) -> Option<(u32, u64)> {
+    /// The pause that begins now in `test`, if one does.
+    fn choose(&mut self, active: &Active, node: &str, test: u32) -> Option<Pick> {
         let elapsed_ns = now_ns().saturating_sub(*self.begun_ns.get_or_insert_with(now_ns));
-        let visit = u32::try_from(elapsed_ns / 1000).ok().filter(|visit| Some(*visit) > self.last_us)?;
-        let waited_us = visit - self.last_us.replace(visit).unwrap_or(0);
-        self.turns += 1;
+        let visit = u32::try_from(elapsed_ns / 1000).ok()?;
+        let (last_us, turn) = self.last.map_or((0, 0), |(last_us, turn)| (last_us, turn + 1));
+        let turn = Some(if visit > last_us { 0 } else { turn }).filter(|turn| *turn < TURNS_MAX)?;
+        (self.last, self.turns) = (Some((visit, turn)), self.turns.saturating_add(1));
+        let site = test.wrapping_add(turn);
         if let Some(only) = self.only.get_or_insert_with(|| Pick::list(&active.stall.only)) {
-            let index =
-                only.iter().position(|pick| pick.node == node && pick.site == site && pick.visit <= visit)?;
-            return Some((visit, only.remove(index).length_ns));
+            let is_due = |pick: &Pick| {
+                let own_turn = pick.site.wrapping_sub(test);
+                pick.node == node && own_turn < TURNS_MAX && (pick.visit, own_turn) <= (visit, turn)
+            };
+            let index = only.iter().position(is_due)?;
+            return Some(Pick::new(node, site, visit, only.remove(index).length_ns));
         }
         let draw = |purpose: u64| {
             mix(mix(active.key ^ purpose ^ u64::from(hash_text(node)))
                 ^ (u64::from(site) << 32 | u64::from(visit)))
         };
-        let chance = BY_TIME * f64::from(waited_us) / (f64::from(visit) + SHORT_US)
-            + BY_TURNS / f64::from(self.turns + 2);
+        let is_drawn = |purpose, chance: f64| (draw(purpose) as f64) < chance * u64::MAX as f64;
+        let by_time = BY_TIME * f64::from(visit.saturating_sub(last_us)) / (f64::from(visit) + SHORT_US);
+        let is_planned = self.planned.take_if(|planned| *planned <= self.turns).is_some();
+        if is_drawn(4, by_time) {
+            let least = 1 << (draw(5) % LATER_DOUBLINGS);
+            self.planned = Some(self.turns.saturating_add(least + draw(6) as u32 % least));
+        }
+        let is_due = is_planned || is_drawn(3, by_time + BY_TURNS / (f64::from(self.turns) + 2.0));
         let most_ns = active.stall.longest_ns >> (draw(1) % HALVINGS);
         let length_ns = (most_ns - draw(2) % (most_ns / 2 + 1)) / 1000 * 1000;
         let has_time = (self.paused_ns + length_ns) as f64 <= active.length_ns as f64 * active.stall.share;
-        (has_time && (draw(3) as f64) < chance * u64::MAX as f64).then_some((visit, length_ns))
+        (has_time && is_due).then(|| Pick::new(node, site, visit, length_ns))
     }
 }
 
@@ -80,19 +100,25 @@ impl Thread {
         }
         loop {
             let until_ns = host.stalls.pauses.borrow().until_ns;
-            let late_ns = mix(active.key ^ u64::from(self.number.unsigned_abs())) % SPREAD_NS;
-            sim::time::sleep(Duration::from_nanos(until_ns.saturating_sub(now_ns()) + late_ns)).await;
+            let left_ns = until_ns.saturating_sub(now_ns());
+            sim::time::sleep(Duration::from_nanos(left_ns + self.late_ns(&active))).await;
             if !is_paused() {
                 return true;
             }
         }
     }
 
+    /// How long after a pause it goes on.
+    fn late_ns(&self, active: &Active) -> u64 {
+        mix(active.key ^ u64::from(self.number.unsigned_abs())) % SPREAD_NS
+    }
+
     /// Makes a pause, if one is drawn. Returns whether it was.
     async fn begin_pause(&self, active: &Active) -> bool {
         let host = &self.process.host;
-        let site = host.stalls.test.get().unwrap_or(0);
-        let Some((visit, length_ns)) = host.stalls.pauses.borrow_mut().choose(active, host.name(), site)
+        let test = host.stalls.test.get().unwrap_or(0);
+        let Some(Pick { site, visit, length_ns, .. }) =
+            host.stalls.pauses.borrow_mut().choose(active, host.name(), test)
         else {
             return false;
         };
@@ -100,7 +126,8 @@ impl Thread {
             let mut pauses = host.stalls.pauses.borrow_mut();
             pauses.until_ns = now_ns().saturating_add(length_ns);
             pauses.paused_ns = pauses.paused_ns.saturating_add(length_ns);
-            pauses.begun_ns = pauses.begun_ns.map(|begun_ns| begun_ns.saturating_add(length_ns));
+            let lost_ns = length_ns.saturating_add(self.late_ns(active));
+            pauses.begun_ns = pauses.begun_ns.map(|begun_ns| begun_ns.saturating_add(lost_ns));
         }
         // Only the few pauses that a plan lists are worth a look at all goroutines.
         let waiters =
