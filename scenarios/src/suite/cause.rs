@@ -24,7 +24,7 @@ const SLOW_NS: u64 = 5_000_000;
 /// A thread of any machine may lose its core for this long.
 const MOMENT_NS: u64 = 500_000;
 /// The most stalls that are tried in place of all others.
-const SINGLES_MAX: usize = 4;
+const SINGLES_MAX: usize = 3;
 /// The most other stalls, and then other seeds, that are tried on a test that fails without any.
 const REDRAWS_MAX: u64 = 8;
 /// A stall must let that test pass on this many other seeds. On one, it may only have changed a random number.
@@ -148,6 +148,17 @@ impl Search<'_> {
         singles.into_iter().find(|single| self.wanted(single).is_some())
     }
 
+    /// One stall that fails if it lasts as long as `all` together: one of the longest, or the one with which they become too long.
+    fn one_long(&mut self, all: &[&Held]) -> Option<Vec<Pick>> {
+        let length_ns = all.iter().map(|held| held.lasted_ns).sum();
+        self.single(all, length_ns).or_else(|| {
+            let long = Vec::from_iter((0..all.len()).filter(|index| all[*index].lasted_ns > MOMENT_NS));
+            let passing =
+                long.partition_point(|last| self.wanted(&picks_of(all[..=*last].iter().copied())).is_none());
+            self.single(&[all[*long.get(passing)?]], length_ns)
+        })
+    }
+
     /// As few of the seed's stalls as fail. A race comes before a slow machine, and one long stall says more than many.
     fn fewest(&mut self, are_pauses: bool) -> Option<Vec<Pick>> {
         let [during, since_start] = self.spans(self.seen)?;
@@ -157,8 +168,7 @@ impl Search<'_> {
                 return Some(
                     self.single(&during, MOMENT_NS).unwrap_or_else(|| fewest_picks(self, short, false)),
                 );
-            } else if let Some(single) = self.single(&during, during.iter().map(|held| held.lasted_ns).sum())
-            {
+            } else if let Some(single) = self.one_long(&during) {
                 return Some(single);
             }
         }

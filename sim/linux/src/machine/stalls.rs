@@ -231,7 +231,7 @@ impl Thread {
             matches!(number, call::mmap | call::munmap | call::mremap | call::mprotect | call::madvise);
         let class = if is_on_memory { Class::Memory } else { Class::Call };
         let standing = if is_site { chooser.standing(class, site) } else { Standing::Foreign };
-        let (visit, chosen) = self.visit(&chooser, site, standing, &callers, registers);
+        let (visit, chosen) = self.visit(&chooser, site, (class, standing), &callers, registers);
         let skips = chooser.skips(site, visit, standing).min(u16::MAX.into()) as u16;
         host.shared.with(|page| page.sites.skips.get_mut(counter as usize).map(|left| *left = skips));
         let side = if side == site::BEFORE_CALL { "before" } else { "after" };
@@ -244,7 +244,7 @@ impl Thread {
         &self,
         chooser: &Chooser,
         site: u32,
-        standing: Standing,
+        (class, standing): (Class, Standing),
         callers: &[Caller],
         registers: [u64; 3],
     ) -> (u32, Option<Chosen>) {
@@ -253,7 +253,7 @@ impl Thread {
         if let Some(caller) = callers.iter().find(|caller| caller.origin == Origin::Program) {
             self.note_place(|| caller.frames(self.process.pid.get()).pop());
         }
-        self.choose(chooser, site, standing)
+        self.choose(chooser, site, (class, standing))
     }
 
     /// Whether it does the work of Go's test runner, which would get most stalls of a short test. `callers` are its first frames.
@@ -265,8 +265,8 @@ impl Thread {
             && tell(callers).or_else(|| tell(&self.callers(registers, RECORDED_OF_TEST))) == Some(true)
     }
 
-    fn choose(&self, chooser: &Chooser, site: u32, standing: Standing) -> (u32, Option<Chosen>) {
-        chooser.visit(self.number, site, standing, |end_ns| self.process.host.has_rival(self.number, end_ns))
+    fn choose(&self, chooser: &Chooser, site: u32, rank: (Class, Standing)) -> (u32, Option<Chosen>) {
+        chooser.visit(self.number, site, rank, |end_ns| self.process.host.has_rival(self.number, end_ns))
     }
 
     fn plan_stall(&self, chosen: Chosen, moment: String, registers: [u64; 3]) {

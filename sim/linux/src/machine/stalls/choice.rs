@@ -276,7 +276,7 @@ impl Chooser {
         &self,
         thread: i32,
         site: u32,
-        standing: Standing,
+        (class, standing): (Class, Standing),
         has_rival: impl Fn(u64) -> bool,
     ) -> (u32, Option<Chosen>) {
         let site = site ^ self.test.get();
@@ -285,7 +285,7 @@ impl Chooser {
             _ if standing == Standing::Foreign => None,
             Some(only) => only.get(&[site, visit]).copied(),
             None if self.is_long_now() => None,
-            None => self.long_ns(site, visit, &has_rival).or_else(|| {
+            None => self.long_ns(class, site, visit, &has_rival).or_else(|| {
                 Some(self.length_ns(site, visit)).filter(|length_ns| {
                     let has_rival = has_rival(now_ns().saturating_add(*length_ns));
                     (has_rival || self.active.nodes > 1)
@@ -322,10 +322,13 @@ impl Chooser {
         self.long.get().until_ns.is_some_and(|until_ns| until_ns > now_ns())
     }
 
-    /// The length of the test's [`Long`] stall, if this sample becomes that.
-    fn long_ns(&self, site: u32, visit: u32, has_rival: impl Fn(u64) -> bool) -> Option<u64> {
+    /// The length of the test's [`Long`] stall, if this sample becomes that. A runtime's sites are many, and a delay there does no
+    /// more than at the program's next one.
+    fn long_ns(&self, class: Class, site: u32, visit: u32, has_rival: impl Fn(u64) -> bool) -> Option<u64> {
         let (longest_ns, long) = (self.active.stall.longest_ns, self.long.get());
-        let is_open = longest_ns > self.usual_ns() && long.until_ns.is_none();
+        let is_open = matches!(class, Class::Code | Class::Call)
+            && longest_ns > self.usual_ns()
+            && long.until_ns.is_none();
         (is_open && has_rival(now_ns().saturating_add(longest_ns))).then_some(())?;
         let weight = f64::from(visit).recip();
         self.long.set(Long { sites: long.sites + weight, ..long });

@@ -135,7 +135,7 @@ impl Thread {
         frames: Vec<Frame>,
     ) -> u32 {
         self.note_place(|| frames.first().cloned());
-        let (visit, chosen) = self.choose(chooser, site, standing);
+        let (visit, chosen) = self.choose(chooser, site, (Class::Code, standing));
         self.stalls.next.set(chosen.map(|chosen| Stall { chosen, moment: "at a line".to_owned(), frames }));
         visit
     }

@@ -151,13 +151,10 @@ impl Thread {
         let is_programs = first.is_some_and(|first| callers[first].origin == Origin::Program);
         let is_own = first == Some(0);
         let is_lock = callers[..first.unwrap_or(0)].last().is_some_and(Caller::may_be_lock);
-        let standing = match (is_programs, is_own) {
-            (false, _) => Standing::Foreign,
-            (true, true) => chooser.standing(Class::Code, place),
-            (true, false) if is_lock => chooser.standing(Class::Code, site),
-            (true, false) => chooser.standing(Class::Runtime, site),
-        };
-        let (visit, chosen) = self.visit(chooser, site, standing, &callers, registers);
+        let class = if is_own || is_lock { Class::Code } else { Class::Runtime };
+        let group = if is_own { place } else { site };
+        let standing = if is_programs { chooser.standing(class, group) } else { Standing::Foreign };
+        let (visit, chosen) = self.visit(chooser, site, (class, standing), &callers, registers);
         if let Some(chosen) = chosen {
             let side = if trap.is_after { "after" } else { "before" };
             let what = if trap.is_call { "a channel operation or `go`" } else { "an atomic instruction" };
