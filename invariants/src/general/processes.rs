@@ -337,8 +337,14 @@ impl Log {
         } else {
             reason::error(within(LOG_LAST_NS)).or_else(|| reason::reason(within(LOG_RECENT_NS)))
         };
+        // An earlier complaint may have been handled, and what was said at the very end may have a form that we don't know.
+        let is_stale = reason::reason(within(LOG_LAST_NS)).is_none();
+        let last = reason::last_words(within(LOG_SIGNAL_NS)).filter(|_| is_stale);
+        let last = last.map(|line| format!("; its last line was: {line}")).unwrap_or_default();
         match (found, reason::last_words(within(LOG_RECENT_NS))) {
-            (Some(found), _) => Some(End { why: format!("{found}; then {how}"), kind: reason::kind(&found) }),
+            (Some(found), _) => {
+                Some(End { why: format!("{found}; then {how}{last}"), kind: reason::kind(&found) })
+            }
             (None, Some(line)) => unexplained(format!("{how}; its last line was: {line}")),
             (None, None) => unexplained(how.clone()),
         }
@@ -414,6 +420,15 @@ mod tests {
         assert_eq!(
             why(&[handled, (4, "GET /")], ProgramEnd::Signalled("SIGSEGV".to_owned())),
             "the program was ended by SIGSEGV; its last line was: GET /"
+        );
+    }
+
+    #[test]
+    fn an_earlier_complaint_does_not_hide_the_last_line() {
+        let lines = [(1, "failed to connect to a peer"), (5, "F> transaction rolled back")];
+        assert_eq!(
+            why(&lines, ProgramEnd::Exited(1)),
+            "failed to connect to a peer; then the program exited with code 1; its last line was: F> transaction rolled back"
         );
     }
 
