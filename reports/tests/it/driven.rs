@@ -39,11 +39,66 @@ fn the_trial_names_what_an_adapter_does_wrong() {
     needs_programs!();
     let tried = |offers, bug| adapted(offers, bug, &["check", "--adapter"]);
     assert_says(&tried("", ""), 0, &["ok cas", "ok transact", "the adapter works"]);
-    assert_says(&tried("get put", "put"), 2, &[r#"gives "one", where "two" is right"#]);
+    assert_says(&tried("get put", "put"), 2, &[r#"gives `"two"`, where `"one"` is right"#]);
     assert_says(&tried("get put", "get"), 2, &["answers `reading` to", "log to the standard error"]);
     assert_says(&tried("add count", "count"), 2, &["where a whole number is due"]);
     assert_says(&tried("get put delete", "delete"), 2, &["with exit code 1", "KeyError: 'name'"]);
     assert_says(&tried("get put add", ""), 2, &["offers `add` without `count`"]);
+    assert_says(&tried("get put", "put:short"), 2, &["values may have 4000 bytes"]);
+    assert_says(&tried("lock unlock", "unlock"), 2, &["gives `true`, where `false` is right"]);
+    assert_says(&tried("add count", "count:local"), 2, &["on replica-1", "gives `4`, where `5` is right"]);
+    assert_says(&tried("get put leads", "leads"), 2, &["no target says that it leads"]);
+}
+
+/// A folder with the files of the adapter for Redis. Each of `edits` replaces a text of its compose file.
+fn edited(edits: &[(&str, &str)]) -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    let compose = std::fs::read_to_string(REDIS).unwrap();
+    let compose = edits.iter().fold(compose, |compose, (old, new)| compose.replace(old, new));
+    std::fs::write(folder.path().join("compose.yaml"), compose).unwrap();
+    std::fs::copy(Path::new(REDIS).with_file_name("adapter.py"), folder.path().join("adapter.py")).unwrap();
+    folder
+}
+
+#[test]
+fn the_trial_names_what_is_wrong_with_the_servers() {
+    needs_programs!();
+    let tried = |edit| {
+        hogwash(edited(&[edit]).path(), &[("OFFERS", "get put")], &["check", "--adapter", "compose.yaml"])
+    };
+    assert_says(&tried(("redis:7", "redis:2")), 4, &["names the image redis:2"]);
+    let form = "services:\n  form: { command: echo formed }";
+    assert_says(&tried(("services:", form)), 2, &["form-1 ended by itself", "`kind: job`"]);
+    let job = "services:\n  form: { command: echo formed, x-hogwash: { kind: job } }";
+    assert_says(&tried(("services:", job)), 0, &["the adapter works"]);
+}
+
+#[test]
+fn the_keys_of_a_compose_file_choose_operations_and_laws() {
+    needs_programs!();
+    let keys = "client: adapter\n  rate: 3/s\n  operations: add put lock\n  expect: { linearizable: any }";
+    let folder = edited(&[("client: adapter", keys)]);
+    let offers = [("OFFERS", "get put add count insert members")];
+    let hogwash = |arguments: &[&str]| hogwash(folder.path(), &offers, arguments);
+    let untested = "not tested: `lock`, since the adapter doesn't offer it";
+    assert_says(&hogwash(&["run", "compose.yaml"]), 0, &["linearizable", untested]);
+    let events = |kind| hogwash(&["events", "latest", "--kind", kind]).1;
+    assert!(!events("write").contains("key=set") && events("add").contains("key=counter"));
+    // A sweep would spare a server that makes requests.
+    assert!(events("sum").contains("client-1") && !events("read").contains("primary-1"));
+}
+
+#[test]
+#[ignore = "slow: it runs real programs"]
+fn a_sweep_aims_at_the_operations_that_an_adapter_offers() {
+    needs_programs!();
+    let folder = edited(&[]);
+    let sweep = ["fuzz", "compose.yaml", "--sweep", "--time-limit", "40s", "--jobs", "1"];
+    let (_, text) = hogwash(folder.path(), &[("OFFERS", "add count insert members")], &sweep);
+    let plans = std::fs::read_dir(folder.path().join("target/hogwash/.sweep")).unwrap().flatten();
+    let plans = String::from_iter(plans.filter_map(|plan| std::fs::read_to_string(plan.path()).ok()));
+    let aims_at = |word: &str| plans.contains(&format!("mark = \"{word}\""));
+    assert!((aims_at("add") || aims_at("insert")) && !aims_at("put") && !aims_at("lock"), "{text}");
 }
 
 #[test]
@@ -60,6 +115,21 @@ fn each_wrong_operation_of_an_adapter_breaks_its_law() {
         ("transact", "transact", "isolation"),
     ] {
         assert_says(&adapted(offers, bug, &["run"]), 1, &[&format!("seed 0 {law} ")]);
+    }
+}
+
+#[test]
+fn the_dockerfile_of_an_adapter_is_no_build_of_the_servers() {
+    for (client, is_guessed) in [("none", true), ("adapter", false)] {
+        let root = tempfile::tempdir().unwrap();
+        let folder = root.path().join("store");
+        std::fs::create_dir(&folder).unwrap();
+        let services = "{ db: { image: store, command: sleep 9 }, adapter: { build: . } }";
+        let compose = format!("services: {services}\nx-hogwash: {{ client: {client} }}");
+        std::fs::write(folder.join("compose.yaml"), compose).unwrap();
+        std::fs::write(folder.join("Dockerfile"), "FROM python\nCMD cat").unwrap();
+        let (code, text) = hogwash(&folder, &[], &["import", "compose.yaml"]);
+        assert_eq!((code, text.contains("counts as the build of `store`")), (0, is_guessed), "{text}");
     }
 }
 

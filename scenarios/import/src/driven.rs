@@ -65,11 +65,7 @@ pub(super) fn arranged(mut project: Project, arguments: &Selection) -> Result<Pr
         Some(client) if *client == Workload::HARNESS => arrange_harness(&mut project)?,
         _ => return Ok(project),
     }
-    let is_server = |service: &&Service| {
-        !is_job(service, &project.services)
-            && matches!(given(&service.deployment.own, KIND), None | Some("server" | "auto"))
-    };
-    let servers = Vec::from_iter(project.services.iter().filter(is_server));
+    let servers = Vec::from_iter(project.services.iter().filter(|one| is_server(one, &project.services)));
     let exempt = |service: &Service| given(&service.deployment.own, EXEMPT).unwrap_or_default().to_owned();
     project.driven = Some(Driven {
         is_harness: client == Some(&Workload::HARNESS),
@@ -80,9 +76,25 @@ pub(super) fn arranged(mut project: Project, arguments: &Selection) -> Result<Pr
     Ok(project)
 }
 
+fn is_server(service: &Service, all: &[Service]) -> bool {
+    let own = |key| given(&service.deployment.own, key);
+    !is_job(service, all)
+        && own(sim::description::ONCE) != Some("true")
+        && matches!(own(KIND), None | Some("server" | "auto"))
+}
+
 fn is_job(service: &Service, all: &[Service]) -> bool {
     let mut awaited = all.iter().flat_map(|other| &other.deployment.after);
     awaited.any(|(name, how)| *how == Condition::Completed && *name == service.name)
+}
+
+/// Whether the adapter is built in the folder of the compose file at `path`. The Dockerfile there is then no server's.
+pub(super) fn builds_adapter(containers: &[crate::model::Container], workload: &Keys, path: &Path) -> bool {
+    let usual = given(workload, "client").filter(|client| *client == Workload::ADAPTER.name);
+    let name = given(workload, "adapter").or(usual);
+    let mut builds = containers.iter().filter(|one| Some(&*one.name) == name).flat_map(|one| &one.build);
+    let dockerfile = crate::files::whole(&crate::files::folder_of(path).join("Dockerfile"));
+    builds.any(|build| matches!(&build.dockerfile, images::Dockerfile::File(file) if crate::files::whole(file) == dockerfile))
 }
 
 fn arrange_adapter(Project { services, workload, absent, .. }: &mut Project) -> Result<()> {
@@ -99,7 +111,7 @@ fn arrange_adapter(Project { services, workload, absent, .. }: &mut Project) -> 
     imply(workload, "client", quoted(Workload::ADAPTER.name));
     imply(workload, "adapter", quoted(&role));
     let awaited = Vec::from_iter(adapter.deployment.after.iter().map(|(name, _)| name.clone()));
-    let others = Vec::from_iter(services.iter().filter(|one| one.role() != role && !is_job(one, services)));
+    let others = Vec::from_iter(services.iter().filter(|one| is_server(one, services)));
     let is_target = |one: &&&Service| {
         awaited.contains(&one.name) || !others.iter().any(|other| awaited.contains(&other.name))
     };

@@ -399,7 +399,8 @@ fn complete(
         file.check(containers, cluster.is_some())?;
     }
     let replaced = arguments.file.as_ref().map(|file| file.add_services(containers));
-    own_images::add_builds(containers, cluster.is_none().then_some(path), arguments, notes)?;
+    let may_guess = cluster.is_none() && !driven::builds_adapter(containers, workload, path);
+    own_images::add_builds(containers, may_guess.then_some(path), arguments, notes)?;
     containers.iter_mut().filter(|_| cluster.is_none()).for_each(clusters::recognize);
     let overrides = arguments.file.as_ref().map(|file| {
         compose::visit::overrides(project, containers, file, workload::target(workload), &arguments.without)

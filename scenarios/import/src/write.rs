@@ -28,6 +28,8 @@ pub(super) fn scenario(project: &Project, folder: &Path) -> String {
         &format!("Made by `hogwash import {file}`. This file is yours: change it as you like."),
     );
     let _ = writeln!(text, "name = {}", quoted(&project.title));
+    let expected = project.workload.iter().filter(|(key, _)| key == workload::EXPECT);
+    text.extend(expected.map(|(key, laws)| format!("{key} = {laws}\n")));
     let own_timing = project.driven.as_ref().and_then(crate::driven::Driven::timing);
     text.push_str(&match &project.pipeline {
         _ if own_timing.is_some() => own_timing.unwrap_or_default(),
@@ -49,7 +51,8 @@ pub(super) fn scenario(project: &Project, folder: &Path) -> String {
     text.extend(project.cluster.as_ref().map(|cluster| cluster.tables(&project.hidden)));
     text.push_str(&outside::table(project));
     text.push_str("\n[workload]\n");
-    for (key, value, why) in workload::keys(project).into_iter().filter(|(key, ..)| key != outside::KEY) {
+    let is_of_workload = |key: &str| ![outside::KEY, workload::EXPECT].contains(&key);
+    for (key, value, why) in workload::keys(project).into_iter().filter(|(key, ..)| is_of_workload(key)) {
         comment(&mut text, why);
         let mut value = concealed(project, &key, value, false);
         if project.applied.is_some() && crate::project_file::PATH_KEYS.contains(&key.as_str()) {

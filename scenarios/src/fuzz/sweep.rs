@@ -350,13 +350,8 @@ impl Sweep<'_> {
         if budget.cpu == Budget::default().cpu {
             self.cap.get_or_init(|| (self.begun.elapsed() * CAP.1).clamp(CAP.0, budget.cpu));
         }
-        let dense = Dense::new(
-            self.work.stack.as_ref(),
-            self.open.clone(),
-            clusters.to_vec(),
-            census.answers,
-            *shard,
-        );
+        let dense =
+            Dense::new(self.work.stack.as_ref(), self.open.clone(), clusters.to_vec(), census, *shard);
         (!system.roles.is_empty()).then_some(dense)
     }
 

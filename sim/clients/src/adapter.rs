@@ -17,6 +17,7 @@ pub(super) use trial::run as run_trial;
 pub(super) use workers::is_broken;
 
 use super::leader::{Leader, Replica, Standing};
+use super::mix::{self, Operation, Repertoire};
 use super::operations::{Ask, Caller, LAST_CLIENT};
 use super::settings::{Endpoint, LAST_KEY, MUST_KEEP, Settings};
 use super::{About, Operate, Protocol, Speak, Trouble, transactions};
@@ -31,6 +32,7 @@ use workers::{Worker, offers};
 pub(super) const ABOUT: About = About {
     needs_preparation: true,
     settings: &[Workload::ADAPTER_KEY, TRIAL, MUST_KEEP],
+    repertoire: &Repertoire { operations: &KINDS, ..Repertoire::PLAIN },
     leader: Some(Leader::asked_at_targets::<Connection>()),
     ..About::plain("adapter", 0)
 };
@@ -52,8 +54,21 @@ const OPERATIONS: [(&str, &str); 14] = [
     ("transact", "transact"),
     ("leads", "leads"),
 ];
-/// Plain reads and writes are this many times as frequent as each other kind of request.
-const REGISTER_WEIGHT: usize = 3;
+/// The kinds of request, each named after its write, and how often they are made. `put` stands for plain reads and writes.
+const KINDS: [Operation; 7] = {
+    const fn kind(word: &'static str, weight: u64) -> Operation {
+        Operation { word, weight, is_operators: false }
+    }
+    [
+        kind("add", 1),
+        kind("insert", 1),
+        kind("append", 1),
+        kind("cas", 1),
+        kind("lock", 1),
+        kind("transact", 1),
+        kind("put", 3),
+    ]
+};
 
 /// The way to one node. Each request takes one of the processes that serve it.
 #[derive(Clone, Debug)]
@@ -128,7 +143,7 @@ impl Connection {
         let mut worker = self.worker().await?;
         let level = self.settings.must_keep.unwrap_or(Isolation::Serializable);
         record(Fact::Transact { id, level, steps: steps.clone() });
-        let answer = worker.transact(&steps).await;
+        let answer = worker.transact(&steps, false).await;
         let is_last = id.client() == LAST_CLIENT;
         match &answer {
             Ok(Some(steps)) => record(Fact::Commit { id, steps: steps.clone() }),
@@ -164,25 +179,25 @@ impl Worker {
         self.call(request, "true or false", Value::as_bool).await
     }
 
-    async fn count(&mut self, key: &str) -> Result<i64, Trouble> {
+    async fn count(&mut self, key: &str, is_local: bool) -> Result<i64, Trouble> {
         let read = |value: &Value| if value.is_null() { Some(0) } else { value.as_i64() };
-        self.call(json!({"op": "count", "key": key}), "a whole number", read).await
+        self.call(json!({"op": "count", "key": key, "local": is_local}), "a whole number", read).await
     }
 
     /// The values of a set or a log.
-    async fn list(&mut self, operation: &str, key: &str) -> Result<Vec<String>, Trouble> {
+    async fn list(&mut self, operation: &str, key: &str, is_local: bool) -> Result<Vec<String>, Trouble> {
         let read = |value: &Value| {
             serde_json::from_value::<Option<_>>(value.clone()).ok().map(Option::unwrap_or_default)
         };
-        self.call(json!({"op": operation, "key": key}), "a list of texts", read).await
+        self.call(json!({"op": operation, "key": key, "local": is_local}), "a list of texts", read).await
     }
 
     /// The `steps` with what they have read; `None` after a conflict.
-    async fn transact(&mut self, steps: &[ListStep]) -> Result<Option<Vec<ListStep>>, Trouble> {
-        let written = |step: &ListStep| match step {
-            ListStep::Append { key, element } => json!(["append", key, element]),
-            ListStep::Read { key, .. } => json!(["r", key, null]),
-        };
+    async fn transact(
+        &mut self,
+        steps: &[ListStep],
+        is_local: bool,
+    ) -> Result<Option<Vec<ListStep>>, Trouble> {
         let done = |(step, answer): (&ListStep, &Value)| match step {
             ListStep::Read { key, .. } => {
                 let found: Option<Vec<u64>> = serde_json::from_value(answer.get(2)?.clone()).ok()?;
@@ -197,8 +212,17 @@ impl Worker {
             }
             _ => None,
         };
-        let request = json!({"op": "transact", "steps": Vec::from_iter(steps.iter().map(written))});
+        let request =
+            json!({"op": "transact", "steps": Vec::from_iter(steps.iter().map(written)), "local": is_local});
         self.call(request, "its steps with a list of numbers in each read, or null", read).await
+    }
+}
+
+/// `step` as the protocol writes it.
+fn written(step: &ListStep) -> Value {
+    match step {
+        ListStep::Append { key, element } => json!(["append", key, element]),
+        ListStep::Read { key, found } => json!(["r", key, found]),
     }
 }
 
@@ -222,11 +246,21 @@ fn check_offers(offered: &[String]) -> Result<(), String> {
     Ok(())
 }
 
+/// The kinds that clients make: those that the adapter offers and the workload names, or else all that it offers.
+fn kinds(settings: &Settings) -> impl Iterator<Item = &'static Operation> {
+    let offered = KINDS.iter().filter(|kind| offers(kind.word));
+    let names_none = !offered.clone().any(|kind| settings.makes(kind.word));
+    offered.filter(move |kind| names_none || settings.makes(kind.word))
+}
+
 /// The next request of a client, unless that is a plain read or write.
 pub(super) fn draw(settings: &Settings, rng: &mut Stream) -> Option<Ask> {
-    let mut kinds = Vec::from_iter(Step::KINDS.into_iter().chain(["transact"]).filter(|word| offers(word)));
-    kinds.extend(std::iter::repeat_n("put", if offers("put") { REGISTER_WEIGHT } else { 0 }));
-    match *rng.pick(&kinds)? {
+    let deck = Vec::from_iter(kinds(settings).flat_map(|kind| (0..kind.weight).map(|_| kind.word)));
+    let word = *rng.pick(&deck)?;
+    for lacking in settings.operations.iter().filter(|word| *word != mix::ALL && !offers(word)) {
+        mix::skip(&format!("`{lacking}`"), "the adapter doesn't offer it");
+    }
+    match word {
         "put" => None,
         "transact" => Some(Ask::Transact(transactions::Script::draw(settings, rng))),
         kind => Some(Ask::Step(Step::draw(kind, rng))),
@@ -235,7 +269,7 @@ pub(super) fn draw(settings: &Settings, rng: &mut Stream) -> Option<Ask> {
 
 /// Whether clients read and write plain keys.
 pub(super) fn has_keys(settings: &Settings) -> bool {
-    settings.protocol != Protocol::Adapter || offers("put")
+    settings.protocol != Protocol::Adapter || kinds(settings).any(|kind| kind.word == "put")
 }
 
 /// The keys that only compare-and-set writes.

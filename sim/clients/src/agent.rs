@@ -197,6 +197,11 @@ async fn has_drained(id: Id, settings: Settings) -> bool {
     if !is_served || settings.protocol.is_broker() || settings.levels.is_some() {
         return is_served;
     }
+    let is_adapter = settings.protocol == Protocol::Adapter;
+    if is_adapter {
+        // A compose file can set this time, and not that of the drain.
+        sim::stack::prolong_drain(settings.converge);
+    }
     let (mut reported, mut patience, mut is_spent) = (None, Patience::new(&settings), false);
     loop {
         let is_late = begun.elapsed() > settings.converge;
@@ -217,8 +222,9 @@ async fn has_drained(id: Id, settings: Settings) -> bool {
             }
             Err(_) => {}
         }
-        // A round is dear if each write has left a key.
-        let pause = if settings.writes_per_key > 0 { PAUSE.max(begun.elapsed() / 2) } else { PAUSE };
+        // A round is dear if each write has left a key, or if a program makes each read.
+        let pause =
+            if settings.writes_per_key > 0 || is_adapter { PAUSE.max(begun.elapsed() / 2) } else { PAUSE };
         sleep(if is_spent { PAUSE } else { patience.pause(pause) }).await;
     }
 }

@@ -122,7 +122,8 @@ pub(super) fn one_of<T: Copy>(rng: &mut Stream, items: &[T]) -> T {
 ///
 /// All operations race, and the first that is enabled wins. So taking one out of the mix leaves the other requests as they were.
 pub(super) fn pick(settings: &Settings, rng: &mut Stream) -> Option<&'static Operation> {
-    if settings.operations.is_empty() {
+    // The operations of an adapter are all users' requests, which it draws itself.
+    if settings.operations.is_empty() || settings.protocol == Protocol::Adapter {
         return None;
     }
     let mut arrival = |weight: u64| rng.exponential_ns(1_000_000_000 / weight);

@@ -5,16 +5,19 @@ use crate::exit::Exit;
 use crate::program::Program;
 use anyhow::{Result, bail};
 use programs::clients::adapter::TRIAL;
-use scenarios::runner::{self, Options};
+use scenarios::runner::{self, Options, RunReport};
 use scenarios::{library, planner};
 use serde_json::json;
 use sim::description::Workload;
 use sim::history::{Event, Fact, Observer};
+use sim::stack::Choice;
 use sim::text::harmless;
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The simulated time that the servers and the trial may take.
 const DURATION_NS: u64 = 300_000_000_000;
+const VALUE_BYTES: &str = "workload.value-bytes";
 
 /// What was tried, and its problem.
 type Try = (String, Option<String>);
@@ -33,6 +36,26 @@ impl Observer for Tried {
     }
 }
 
+/// The setting for the longest values that a sweep would draw, unless the `settings` leave it no choice.
+fn longest_values(settings: &BTreeMap<String, String>) -> Option<(String, String)> {
+    programs::clients::choices(settings).into_iter().find_map(|choice| match choice {
+        Choice::OneOf { setting, values } if setting == VALUE_BYTES && !settings.contains_key(&setting) => {
+            Some((setting, values.into_iter().max_by_key(|bytes| bytes.parse::<u64>().ok())?))
+        }
+        _ => None,
+    })
+}
+
+/// What has gone wrong apart from the answers: the run itself, or a program that has ended.
+fn beside_requests(report: &RunReport, has_no_answers: bool) -> Vec<Try> {
+    let ended =
+        report.broken().into_iter().filter(|broken| broken.invariant == invariants::processes::LAW.name);
+    let hint = "; if it is meant to end, give it `kind: job` in its `x-hogwash`";
+    let ended = ended.take(1).map(|broken| ("the servers".to_owned(), Some(broken.message + hint)));
+    let error = report.nothing_served.clone().filter(|_| report.is_error || has_no_answers);
+    ended.chain(error.map(|why| ("the trial".to_owned(), Some(why)))).collect()
+}
+
 /// Tries the adapter of the scenario or compose file `word`.
 pub(super) fn check(program: &Program, word: &str) -> Result<Exit> {
     let scenario = match compose::is_file(word) {
@@ -42,8 +65,10 @@ pub(super) fn check(program: &Program, word: &str) -> Result<Exit> {
     if *Workload::of(&scenario.settings) != Workload::ADAPTER {
         bail!("`{word}` has no adapter: set `client` to `adapter`, in `[workload]` or in `x-hogwash`");
     }
-    let mut plan =
-        planner::plan(&scenario, program.stack.as_ref(), None, 0, &[(TRIAL.to_owned(), "true".to_owned())])?;
+    let mut settings = vec![(TRIAL.to_owned(), "true".to_owned())];
+    settings.extend(longest_values(&scenario.settings));
+    let mut plan = planner::plan(&scenario, program.stack.as_ref(), None, 0, &settings)?;
+    crate::run::software::check_release(program, &plan)?;
     plan.faults.clear();
     (plan.duration_ns, plan.workload.clients) = (plan.duration_ns.max(DURATION_NS), 1);
     let (tried, store) = (Tried::default(), program.store().optional());
@@ -57,8 +82,7 @@ pub(super) fn check(program: &Program, word: &str) -> Result<Exit> {
     };
     let report = crate::commands::run::within_limits(program, run, |report| report)?;
     let mut tried = std::mem::take(&mut *tried.0.lock().unwrap_or_else(PoisonError::into_inner));
-    let error = report.nothing_served.filter(|_| report.is_error || tried.is_empty());
-    tried.extend(error.map(|why| ("the trial".to_owned(), Some(why))));
+    tried.extend(beside_requests(&report, tried.is_empty()));
     let is_right = tried.iter().all(|(_, problem)| problem.is_none());
     if program.json() {
         let problems = tried

@@ -75,12 +75,16 @@ WRONG: Operations = {
     "insert": lambda db, r: db("SADD", r["key"], r["value"]) and db("SCARD", r["key"]) > 4 and db("SPOP", r["key"]),
     "append": lambda db, r: [db("RPUSH", r["key"], r["value"]) for _ in range(2)],
     "lock": lambda db, r: not slowly(db("EXISTS", r["key"])) and db("SET", r["key"], r["owner"]) == "OK",
+    "unlock": lambda db, r: db("DEL", r["key"]),
+    "leads": lambda _db, _r: False,
     "count": lambda db, r: db("GET", r["key"]),
+    "count:local": lambda db, r: int(db("GET", r["key"]) or 0) - (r["local"] and db("ROLE")[0] != "master"),
+    "put:short": lambda db, r: db("SET", r["key"], r["value"][:255]),
     "get": lambda db, r: print("reading", flush=True),
     "delete": lambda db, r: r["name"],
 }
 
-operations = RIGHT | {name: wrong for name, wrong in WRONG.items() if name == BUG}
+operations = RIGHT | {name.partition(":")[0]: wrong for name, wrong in WRONG.items() if name == BUG}
 db = None
 for line in sys.stdin:
     request = json.loads(line)

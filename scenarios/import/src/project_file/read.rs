@@ -189,8 +189,9 @@ fn workload(section: &Section<'_>, values: &Value, stack: &dyn Stack) -> Table {
             lines(value).iter().for_each(|path| check_path(section.log, path, written.span()));
         }
         if !is_outside {
-            let head = "[nodes.service]\nrun = \"true\"\n[workload]";
-            let problems = as_in_scenario(head, &key, Spanned::new(written.span(), value), stack);
+            let table = if name == crate::workload::EXPECT { "" } else { "\n[workload]" };
+            let head = format!("nodes.service.run = \"true\"{table}");
+            let problems = as_in_scenario(&head, &key, Spanned::new(written.span(), value), stack);
             problems.into_iter().for_each(|problem| section.log.push(problem));
         }
         all.insert(name.to_owned(), value.clone());

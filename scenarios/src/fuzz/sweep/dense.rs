@@ -14,6 +14,7 @@ mod style;
 mod walk;
 
 use super::avoid::{Avoided, Avoider, Ingredient};
+use super::census::Census;
 use super::mixes::draw;
 use super::strike::{DOWN_NS, Family, MILLISECOND, SECOND, Strike};
 use super::system::{System, on};
@@ -80,16 +81,25 @@ struct Pace {
 impl<'a> Dense<'a> {
     pub(super) fn new(
         stack: &'a dyn Stack,
-        open: Open,
+        mut open: Open,
         clusters: Vec<Cluster>,
-        answers: Option<(&'static str, u64)>,
+        census: &Census,
         shard: Shard,
     ) -> Self {
+        // Clients that make operations without being told, as those of an adapter do, have shown all that they can make.
+        for choice in &mut open.choices {
+            if let Choice::SomeOf { setting, words } = choice
+                && setting == OPERATIONS
+                && words.iter().any(|word| census.marks.contains(word))
+            {
+                words.retain(|word| census.marks.contains(word));
+            }
+        }
         Self {
             stack,
             open,
             clusters,
-            answers,
+            answers: census.answers,
             shard,
             failover_ns: None,
             made: 0,

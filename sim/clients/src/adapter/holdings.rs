@@ -6,13 +6,15 @@ use crate::{Trouble, mix, transactions, value};
 use sim::history::{Digest, Entry, Fact, ListStep};
 use sim::node::record;
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 type ByReplica = BTreeMap<String, String>;
 
 thread_local! {
     /// By kind and key, what each replica has recorded last. Each world has its own thread.
     static RECORDED: RefCell<BTreeMap<(&'static str, String), ByReplica>> = RefCell::default();
+    /// The sums of counters that any replica has recorded.
+    static SUMS: RefCell<BTreeSet<(String, i64)>> = RefCell::default();
 }
 
 /// The content of a key. Replicas that agree have equal ones.
@@ -30,21 +32,21 @@ impl Connection {
         let keys = |kind: &str| if offers(kind) { steps::keys(kind) } else { Vec::new() };
         let mut all = Vec::new();
         for key in keys("insert") {
-            let members = worker.list("members", &key).await?;
+            let members = worker.list("members", &key, true).await?;
             let mut values = Vec::from_iter(members.iter().map(|text| value::digest(text, bytes)));
             values.sort_unstable();
             all.push(Holding::Set(key, values));
         }
         for key in keys("add") {
-            let amount = worker.count(&key).await?;
+            let amount = worker.count(&key, true).await?;
             all.push(Holding::Counter(key, amount));
         }
         for key in keys("append") {
-            let entries = steps::entries(&worker.list("read", &key).await?, bytes);
+            let entries = steps::entries(&worker.list("read", &key, true).await?, bytes);
             all.push(Holding::Log(key, entries));
         }
         for key in transactions::lists() {
-            let steps = worker.transact(&[ListStep::Read { key, found: None }]).await?;
+            let steps = worker.transact(&[ListStep::Read { key, found: None }], true).await?;
             let Some([ListStep::Read { found: Some(found), .. }]) = steps.as_deref() else {
                 return Err(Trouble::unknown("a read conflicts with a transaction"));
             };
@@ -68,16 +70,20 @@ impl Holding {
             Self::List(key, elements) => compare("lists", format!("list {key}"), format!("{elements:?}")),
             Self::Counter(key, amount) => {
                 compare("counters", format!("`{key}`"), amount.to_string());
-                let id = mix::next_id();
-                record(Fact::Read { id, key, session: false });
-                record(Fact::Sum { id, amount });
+                SUMS.with_borrow_mut(|sums| sums.insert((key, amount)));
             }
         }
     }
 }
 
-/// Records whether the replicas have equal counters and lists. The laws of those know only one answer for each.
+/// Records the sums, and whether the replicas have equal counters and lists. The laws of those know only one answer for each.
 pub(crate) fn compare_replicas() {
+    // A replica that recorded its own reads would count as a client, which a sweep spares.
+    for (key, amount) in SUMS.take() {
+        let id = mix::next_id();
+        record(Fact::Read { id, key, session: false });
+        record(Fact::Sum { id, amount });
+    }
     for ((kind, key), replicas) in RECORDED.take().into_iter().filter(|(_, replicas)| replicas.len() > 1) {
         let ok = replicas.values().all(|text| Some(text) == replicas.values().next());
         let all = Vec::from_iter(replicas.iter().map(|(replica, text)| format!("{text} on {replica}")));

@@ -114,7 +114,7 @@ impl Step {
                 )
             }
             "append" if self.is_read => {
-                let entries = entries(&worker.list("read", &key).await?, bytes);
+                let entries = entries(&worker.list("read", &key, false).await?, bytes);
                 record(Fact::Fetch { queue: key, replica: connection.endpoint.node.clone(), entries });
                 Ok(())
             }

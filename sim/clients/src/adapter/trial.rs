@@ -1,11 +1,11 @@
 //! The trial of an adapter: requests whose answers are known, one after the other and without faults.
 
 use super::steps::LOCK_LASTS;
-use super::workers::{self, Worker, is_broken, offers};
-use crate::Trouble;
+use super::workers::{self, Worker, is_broken, offers, quoted};
 use crate::settings::{Endpoint, Settings};
+use crate::{Trouble, value};
 use serde_json::{Value, json};
-use sim::history::{Fact, ListStep};
+use sim::history::{Fact, Id, ListStep};
 use sim::node::record;
 use sim::time::{Instant, sleep, timeout};
 use std::time::Duration;
@@ -15,66 +15,93 @@ const START: Duration = Duration::from_secs(60);
 const ANSWER: Duration = Duration::from_secs(10);
 const LAG: Duration = Duration::from_secs(15);
 const PAUSE: Duration = Duration::from_millis(500);
+/// The operations that have a script.
+const SCRIPTS: [&str; 9] = ["put", "cas", "delete", "add", "insert", "append", "lock", "transact", "leads"];
 
-/// A request, and its result. That of a write doesn't matter.
-type Row = (Value, Option<Value>);
+/// A request, and what is due.
+struct Row(Value, Due);
 
-/// The requests for each operation. A key with the name of a read is never written. Those of a lock come from two processes, by their owners.
-fn scripts() -> Vec<(&'static str, Vec<Row>)> {
-    let write = |op: &str, key: &str, value: &str| (json!({"op": op, "key": key, "value": value}), None);
-    let read = |op: &str, key: &str, found: Value| (json!({"op": op, "key": key}), Some(found));
+enum Due {
+    /// Any result, as that of a write.
+    Done,
+    Result(Value),
+    /// Even a failure.
+    Anything,
+}
+
+/// Why a script wasn't completed.
+enum Miss {
+    /// A result is wrong.
+    Wrong(String),
+    /// The row with this index has failed, which another node or a later attempt may not.
+    Failed(usize, String),
+}
+
+/// The requests for `operation`. Each `round` has its own keys, since the last one may have had effects. A key with the name of a
+/// read is never written. The requests of a lock come from two processes, by their owners.
+fn script(operation: &str, round: u64, bytes: usize) -> Vec<Row> {
+    let (key, long_key) = (format!("{operation}{round}"), format!("long-{operation}{round}"));
+    let long = value::of(Id::new(0, 1), bytes);
+    let write =
+        |op: &str, key: &str, value: &str| Row(json!({"op": op, "key": key, "value": value}), Due::Done);
+    let read = |op: &str, key: &str, found: Value| Row(json!({"op": op, "key": key}), Due::Result(found));
     let swap = |expected: Value, value: &str, is_done: bool| {
-        (json!({"op": "cas", "key": "b", "expected": expected, "value": value}), Some(json!(is_done)))
-    };
-    let add = |amount: i64| (json!({"op": "add", "key": "d", "amount": amount}), None);
-    let lock = |owner: &str, is_taken: bool| {
-        (
-            json!({"op": "lock", "key": "g", "owner": owner, "ms": LOCK_LASTS.as_secs() * 1000}),
-            Some(json!(is_taken)),
+        Row(
+            json!({"op": "cas", "key": key, "expected": expected, "value": value}),
+            Due::Result(json!(is_done)),
         )
     };
-    let unlock = |owner: &str| (json!({"op": "unlock", "key": "g", "owner": owner}), None);
-    let delete = (json!({"op": "delete", "key": "c"}), None);
-    let swaps = vec![
-        swap(Value::Null, "one", true),
-        swap(Value::Null, "two", false),
-        swap(json!("zero"), "two", false),
-        swap(json!("one"), "two", true),
-        read("get", "b", json!("two")),
-    ];
-    let lists = |op, read_op, key, all| {
+    let add = |amount: i64| Row(json!({"op": "add", "key": key, "amount": amount}), Due::Done);
+    let lock = |owner: &str, is_taken: bool| {
+        let request = json!({"op": "lock", "key": key, "owner": owner, "ms": LOCK_LASTS.as_secs() * 1000});
+        Row(request, Due::Result(json!(is_taken)))
+    };
+    let unlock = |owner: &str, due| Row(json!({"op": "unlock", "key": key, "owner": owner}), due);
+    let values = |read_op, [none, all, only_long]: [Value; 3]| {
         vec![
-            write(op, key, "two"),
-            write(op, key, "one"),
-            read(read_op, read_op, json!([])),
-            read(read_op, key, all),
+            write(operation, &key, "two"),
+            write(operation, &key, "one"),
+            write(operation, &long_key, &long),
+            read(read_op, read_op, none),
+            read(read_op, &long_key, only_long),
+            read(read_op, &key, all),
         ]
     };
-    vec![
-        (
-            "put",
-            vec![
-                write("put", "a", "one"),
-                write("put", "a", "two"),
-                read("get", "get", Value::Null),
-                read("get", "a", json!("two")),
-            ],
-        ),
-        ("cas", swaps),
-        ("delete", vec![write("put", "c", "one"), delete, read("get", "c", Value::Null)]),
-        ("add", vec![add(2), add(3), read("count", "count", json!(0)), read("count", "d", json!(5))]),
-        ("insert", lists("insert", "members", "e", json!(["one", "two"]))),
-        ("append", lists("append", "read", "f", json!(["two", "one"]))),
-        (
-            "lock",
-            vec![lock("one", true), lock("two", false), unlock("one"), lock("two", true), unlock("two")],
-        ),
-        (
-            "transact",
-            vec![(json!({"op": "transact"}), Some(json!(["append 1 7", "read 1 [7]", "read 2 []"])))],
-        ),
-        ("leads", vec![(json!({"op": "leads"}), None)]),
-    ]
+    match operation {
+        "put" => values("get", [Value::Null, json!("one"), json!(long)]),
+        "insert" => values("members", [json!([]), json!(["one", "two"]), json!([long])]),
+        "append" => values("read", [json!([]), json!(["two", "one"]), json!([long])]),
+        "cas" => vec![
+            swap(Value::Null, "one", true),
+            swap(Value::Null, "two", false),
+            swap(json!("zero"), "two", false),
+            swap(json!("one"), "two", true),
+            read("get", &key, json!("two")),
+        ],
+        "delete" => vec![
+            write("put", &key, "one"),
+            Row(json!({"op": "delete", "key": key}), Due::Done),
+            read("get", &key, Value::Null),
+        ],
+        "add" => vec![add(2), add(3), read("count", "count", json!(0)), read("count", &key, json!(5))],
+        "lock" => vec![
+            lock("one", true),
+            lock("two", false),
+            // It isn't the owner, so the lock stays.
+            unlock("two", Due::Anything),
+            lock("two", false),
+            unlock("one", Due::Done),
+            lock("two", true),
+            unlock("two", Due::Done),
+        ],
+        "transact" => {
+            let (own, other) = (2 * round + 1, 2 * round + 2);
+            let steps = json!([["append", own, 7], ["r", own, null], ["r", other, null]]);
+            let done = json!([["append", own, 7], ["r", own, [7]], ["r", other, []]]);
+            vec![Row(json!({"op": "transact", "steps": steps}), Due::Result(done))]
+        }
+        _ => vec![Row(json!({"op": operation}), Due::Done)],
+    }
 }
 
 /// Records a check for each target, and for each operation that the adapter offers.
@@ -84,13 +111,13 @@ pub(crate) async fn run(settings: &Settings) {
             record(Fact::Check { name, ok: result.is_ok(), detail: result.err().unwrap_or_default() });
         }
     };
-    let begun = Instant::now();
+    let end = Instant::now() + START;
     for endpoint in &settings.targets {
-        let opened = until(begun + START, || worker(settings, endpoint)).await.map(drop);
+        let opened = until(end, || worker(settings, endpoint)).await.map(drop);
         check(format!("open {}", endpoint.node), opened);
     }
-    for (operation, rows) in scripts().into_iter().filter(|(operation, _)| offers(operation)) {
-        check(operation.to_owned(), follow(settings, &rows, begun + START).await);
+    for operation in SCRIPTS.into_iter().filter(|operation| offers(operation)) {
+        check(operation.to_owned(), follow(settings, operation, end).await);
     }
 }
 
@@ -108,60 +135,82 @@ async fn until<T, F: Future<Output = Result<T, String>>>(
 }
 
 async fn worker(settings: &Settings, endpoint: &Endpoint) -> Result<Worker, String> {
-    in_time("open", workers::take(settings, endpoint)).await
+    in_time("`open`", workers::take(settings, endpoint)).await
 }
 
 async fn in_time<T>(request: &str, answer: impl Future<Output = Result<T, Trouble>>) -> Result<T, String> {
     match timeout(ANSWER, answer).await {
-        Ok(answer) => answer.map_err(|trouble| format!("`{request}` fails: {}", trouble.why())),
-        Err(_) => {
-            Err(format!("`{request}` gets no answer: end each with a line break, and flush the output"))
-        }
+        Ok(answer) => answer.map_err(|trouble| format!("{request} fails: {}", trouble.why())),
+        Err(_) => Err(format!("{request} gets no answer: end each with a line break, and flush the output")),
     }
 }
 
-/// Makes the requests of `rows` at the first target that takes them by `end`. If the last is a read, all replicas must agree with it.
-async fn follow(settings: &Settings, rows: &[Row], end: Instant) -> Result<(), String> {
-    let (mut targets, mut first_error) = (settings.targets.iter().enumerate().cycle(), None);
-    let (endpoint, mut first) = loop {
-        let Some((index, endpoint)) = targets.next() else { return Ok(()) };
-        let begin = async {
-            let mut worker = worker(settings, endpoint).await?;
-            Ok::<_, String>((result(&mut worker, &rows[0].0).await?, worker))
-        };
-        match begin.await {
-            Ok((found, worker)) => break compare(&rows[0], &found).map(|()| (endpoint, worker))?,
-            Err(why) if index == 0 => first_error = Some(why),
-            Err(_) => {}
-        }
-        if index + 1 == settings.targets.len() {
-            if Instant::now() >= end || is_broken() {
-                return Err(first_error.unwrap_or_default());
+/// Makes the script of `operation` at one target after the other, until one completes it or until `end`.
+async fn follow(settings: &Settings, operation: &str, end: Instant) -> Result<(), String> {
+    let (mut furthest, mut pause) = (None::<(usize, String)>, PAUSE);
+    for (round, endpoint) in (0..).zip(settings.targets.iter().cycle()) {
+        let rows = script(operation, round, settings.value_bytes);
+        match play(settings, endpoint, &rows).await {
+            Ok(()) => return compare_replicas(settings, endpoint, &rows).await,
+            Err(Miss::Wrong(why)) => return Err(why),
+            // A follower's refusal must not hide what the leader has said.
+            Err(Miss::Failed(row, why)) if furthest.as_ref().is_none_or(|(known, _)| row > *known) => {
+                furthest = Some((row, why));
             }
-            sleep(PAUSE).await;
+            Err(Miss::Failed(..)) => {}
         }
-    };
-    let mut second = worker(settings, endpoint).await?;
-    for row in &rows[1..] {
-        let worker = if row.0["owner"] == "two" { &mut second } else { &mut first };
-        compare(row, &result(worker, &row.0).await?)?;
+        if settings.targets.last() == Some(endpoint) {
+            if Instant::now() >= end || is_broken() {
+                break;
+            }
+            sleep(pause).await;
+            pause = (2 * pause).min(ANSWER);
+        }
     }
-    drop((first, second));
-    let Some(last) = rows.last().filter(|(request, found)| found.is_some() && request["key"].is_string())
-    else {
+    furthest.map_or(Ok(()), |(_, why)| Err(why))
+}
+
+async fn play(settings: &Settings, endpoint: &Endpoint, rows: &[Row]) -> Result<(), Miss> {
+    let mut workers = Vec::new();
+    for (index, row @ Row(request, due)) in rows.iter().enumerate() {
+        let failed = |why| Miss::Failed(index, why);
+        let owner = usize::from(request["owner"] == "two");
+        if workers.len() == owner {
+            workers.push(worker(settings, endpoint).await.map_err(failed)?);
+        }
+        let is_long = request["key"].as_str().is_some_and(|key| key.starts_with("long-"));
+        let explained = |why: String| match is_long {
+            true => format!("{why}; values may have {} bytes: `value-bytes` sets less", settings.value_bytes),
+            false => why,
+        };
+        match (result(&mut workers[owner], request).await, due) {
+            (_, Due::Anything) => {}
+            (Ok(Value::Bool(false)), _) if request["op"] == "leads" => {
+                return Err(failed("no target says that it leads".to_owned()));
+            }
+            (Ok(found), _) => compare(row, &found).map_err(|why| Miss::Wrong(explained(why)))?,
+            (Err(why), _) => return Err(failed(explained(why))),
+        }
+    }
+    Ok(())
+}
+
+/// If the last of the `rows` that were made at `endpoint` is a read, all replicas must agree with it.
+async fn compare_replicas(settings: &Settings, endpoint: &Endpoint, rows: &[Row]) -> Result<(), String> {
+    let Some(Row(request, Due::Result(due))) = rows.last().filter(|last| last.0["key"].is_string()) else {
         return Ok(());
     };
+    let mut local = Row(request.clone(), Due::Result(due.clone()));
+    local.0["local"] = json!(true);
     for replica in &settings.replicas {
-        let mut request = last.0.clone();
-        request["local"] = json!(true);
         let shown = || async {
             let mut worker = worker(settings, replica).await?;
-            let found = result(&mut worker, &request).await;
+            let found = result(&mut worker, &local.0).await;
             // A follower may refuse to be read.
             if found.is_err() && replica != endpoint && worker.has_refused() {
                 Ok(())
             } else {
-                compare(last, &found?)
+                compare(&local, &found?)
             }
         };
         let shown = until(Instant::now() + LAG, shown).await;
@@ -170,9 +219,12 @@ async fn follow(settings: &Settings, rows: &[Row], end: Instant) -> Result<(), S
     Ok(())
 }
 
-fn compare((request, due): &Row, found: &Value) -> Result<(), String> {
+fn compare(Row(request, due): &Row, found: &Value) -> Result<(), String> {
     match due {
-        Some(due) if due != found => Err(format!("`{request}` gives {found}, where {due} is right")),
+        Due::Result(due) if due != found => {
+            let [request, found, due] = [request, found, due].map(|json| quoted(&json.to_string()));
+            Err(format!("{request} gives {found}, where {due} is right"))
+        }
         _ => Ok(()),
     }
 }
@@ -180,21 +232,29 @@ fn compare((request, due): &Row, found: &Value) -> Result<(), String> {
 /// The result of `request`, read as the workload does.
 async fn result(worker: &mut Worker, request: &Value) -> Result<Value, String> {
     let [operation, key] = ["op", "key"].map(|name| request[name].as_str().unwrap_or_default());
+    let is_local = request["local"] == true;
     let answer = async {
         Ok(match operation {
-            "get" => json!(worker.get(key, request["local"] == true).await?),
-            "count" => json!(worker.count(key).await?),
-            "read" => json!(worker.list(operation, key).await?),
-            "members" => json!(std::collections::BTreeSet::from_iter(worker.list(operation, key).await?)),
+            "get" => json!(worker.get(key, is_local).await?),
+            "count" => json!(worker.count(key, is_local).await?),
+            "read" => json!(worker.list(operation, key, is_local).await?),
+            "members" => {
+                let mut members = worker.list(operation, key, is_local).await?;
+                members.sort_unstable();
+                json!(members)
+            }
             "cas" | "lock" | "leads" => json!(worker.flag(request.clone()).await?),
             "transact" => {
-                let read = |key| ListStep::Read { key, found: None };
-                let steps =
-                    worker.transact(&[ListStep::Append { key: 1, element: 7 }, read(1), read(2)]).await?;
-                json!(steps.map(|steps| Vec::from_iter(steps.iter().map(ToString::to_string))))
+                let step = |step: &Value| match (step[1].as_u64().unwrap_or_default(), step[2].as_u64()) {
+                    (key, Some(element)) => ListStep::Append { key, element },
+                    (key, None) => ListStep::Read { key, found: None },
+                };
+                let steps = Vec::from_iter(request["steps"].as_array().into_iter().flatten().map(step));
+                let done = worker.transact(&steps, false).await?;
+                json!(done.map(|steps| Vec::from_iter(steps.iter().map(super::written))))
             }
             _ => worker.change(request.clone()).await.map(|()| Value::Null)?,
         })
     };
-    in_time(&request.to_string(), answer).await
+    in_time(&quoted(&request.to_string()), answer).await
 }

@@ -162,7 +162,7 @@ fn parse(line: &str) -> Option<Result<Value, Trouble>> {
     }
 }
 
-fn quoted(line: &str) -> String {
+pub(super) fn quoted(line: &str) -> String {
     let start: String = line.trim().chars().take(QUOTED_MOST).collect();
     format!("`{start}{}`", if start.len() < line.trim().len() { "…" } else { "" })
 }
@@ -282,6 +282,12 @@ impl Worker {
         let operation = request["op"].as_str().unwrap_or_default();
         if !offers(operation) {
             return Err(lacks(operation));
+        }
+        // Faults may wait for this. A final read of a list is no part of the load.
+        if let Some(kind) =
+            super::KINDS.iter().find(|kind| kind.word == operation && request["local"] != true)
+        {
+            sim::coverage::reach(kind.word);
         }
         let result = self.exchange(request.clone()).await;
         self.has_refused = matches!(result, Err(Trouble::Unavailable(_)));

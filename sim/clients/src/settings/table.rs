@@ -59,7 +59,7 @@ pub const SETTINGS: &[Setting] = &[
     text(
         OPERATIONS,
         "",
-        "further operations of the product's client, separated by spaces, such as `watch compact`, or `all`",
+        "further operations of the product's client, separated by spaces, such as `watch compact`, or `all`; with `adapter`: the only ones to make",
     ),
     text(OPTIONS, "", "with a broker: options of the topic or stream and its clients, separated by spaces"),
     Setting {

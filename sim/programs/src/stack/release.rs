@@ -4,7 +4,7 @@ use super::software::{Software, number, output, software};
 use crate::Program;
 use crate::known_products::Product;
 use crate::known_products::releases::{is_named, releases};
-use sim::description::System;
+use sim::description::{Role, System, Workload};
 use sim::plan::Plan;
 use sim::stack::{IMAGE, Stack, listed_roles};
 use std::collections::BTreeMap;
@@ -34,10 +34,13 @@ impl std::error::Error for OtherRelease {}
 pub fn other_release(plan: &Plan, stack: &dyn Stack) -> Option<OtherRelease> {
     let (system, setting) =
         (System::of(plan), |name: &str| plan.settings.get(name).map_or("", String::as_str));
-    let row = system.workload.product()?;
+    // An adapter may lead to any product.
+    let is_adapter = *system.workload == Workload::ADAPTER;
+    let row = |role: &Role| if is_adapter { Some(role.product?.value) } else { system.workload.product() };
     let targets =
         Vec::from_iter(listed_roles(setting("workload.target")).filter_map(|one| one.split(':').next()));
     let is_tested = |role: &str| {
+        let Some(row) = system.role(role).and_then(row) else { return false };
         let is_used = targets.iter().all(|target| target.is_empty()) || targets.contains(&role);
         let is_cluster = Product::clustered().any(|product| product.row == row)
             || targets.len() > 1
