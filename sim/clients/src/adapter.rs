@@ -9,7 +9,7 @@ mod trial;
 mod workers;
 
 pub use super::settings::TRIAL;
-pub use workers::{Process, next_start, start_spares};
+pub use workers::{Process, next_start, open_ahead, start_spares};
 
 pub(super) use holdings::{Holding, compare_replicas};
 pub(super) use steps::Step;
@@ -25,6 +25,7 @@ use serde_json::{Value, json};
 use sim::description::Workload;
 use sim::history::{Fact, Id, Isolation, ListStep};
 use sim::node::record;
+use sim::plan::Plan;
 use sim::rng::Stream;
 use std::sync::Arc;
 use workers::{Worker, offers};
@@ -253,14 +254,20 @@ fn kinds(settings: &Settings) -> impl Iterator<Item = &'static Operation> {
     offered.filter(move |kind| names_none || settings.makes(kind.word))
 }
 
+/// Records the kinds that the workload names and the adapter lacks. A seed that draws them knows nothing of its offers.
+pub(super) fn note_lacking(settings: &Settings, plan: Option<&Plan>) {
+    let is_drawn = plan.is_some_and(|plan| plan.usual.contains_key(super::settings::OPERATIONS));
+    if settings.protocol == Protocol::Adapter && !is_drawn {
+        for lacking in settings.operations.iter().filter(|word| *word != mix::ALL && !offers(word)) {
+            mix::skip(&format!("`{lacking}`"), "the adapter doesn't offer it");
+        }
+    }
+}
+
 /// The next request of a client, unless that is a plain read or write.
 pub(super) fn draw(settings: &Settings, rng: &mut Stream) -> Option<Ask> {
     let deck = Vec::from_iter(kinds(settings).flat_map(|kind| (0..kind.weight).map(|_| kind.word)));
-    let word = *rng.pick(&deck)?;
-    for lacking in settings.operations.iter().filter(|word| *word != mix::ALL && !offers(word)) {
-        mix::skip(&format!("`{lacking}`"), "the adapter doesn't offer it");
-    }
-    match word {
+    match *rng.pick(&deck)? {
         "put" => None,
         "transact" => Some(Ask::Transact(transactions::Script::draw(settings, rng))),
         kind => Some(Ask::Step(Step::draw(kind, rng))),

@@ -76,6 +76,7 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
             // The requests that were due meanwhile would all come at once. But a run without any would show nothing.
             if mix::prepare(&settings, end).await {
                 operations.retain(|operation| operation.at_ns >= Instant::now().as_nanos());
+                adapter::note_lacking(&settings, client.deployment.plan());
             }
         }
         if let Some(begin) = settings.protocol.about().begin.filter(|_| client.index == 0 && settings.rereads)

@@ -4,10 +4,11 @@
 
 use crate::settings::{Endpoint, Settings};
 use crate::{Trouble, lacks};
+use futures_util::future::join_all;
 use serde_json::{Map, Value, json};
 use sim::history::Fact;
 use sim::stack::Deployment;
-use sim::time::{Instant, sleep};
+use sim::time::{Instant, sleep, timeout};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::poll_fn;
@@ -17,9 +18,14 @@ use std::time::Duration;
 
 /// How often a request looks for a free process.
 const POLL: Duration = Duration::from_millis(10);
-/// A process is replaced if it hasn't answered within this many of the clients' timeouts. A start may take longer.
+/// A process is replaced if it hasn't answered within this many of the clients' timeouts. A start may take longer, and so may the
+/// oldest request to each node.
 const TIMEOUTS_MOST: u32 = 5;
 const START_MOST: Duration = Duration::from_secs(60);
+/// The processes that a boot opens for each node, the time that it waits for an `open`, and its pause after a failed one.
+const OPENED_AHEAD: usize = 3;
+const OPENING_MOST: Duration = Duration::from_secs(3);
+const OPENING_PAUSE: Duration = Duration::from_millis(250);
 /// The most characters of a line that an error quotes.
 const QUOTED_MOST: usize = 200;
 
@@ -142,11 +148,11 @@ impl Process {
         Ok(())
     }
 
-    /// Whether it should have answered long ago.
-    fn is_stuck(&self, timeout: Duration) -> bool {
+    /// For how long it has been silent, if it should have answered long ago.
+    fn stuck_for(&self, timeout: Duration) -> Option<Duration> {
         let state = self.state();
         let most = if state.is_open { timeout * TIMEOUTS_MOST } else { START_MOST };
-        state.asked.as_ref().is_some_and(|(_, at)| at.elapsed() > most)
+        state.asked.as_ref().map(|(_, at)| at.elapsed()).filter(|silent| *silent > most)
     }
 }
 
@@ -206,7 +212,28 @@ pub async fn next_start() -> Process {
     .await
 }
 
-/// Asks for a process for each target before the first request, so that runs which share a boot share their start.
+/// Opens a few processes for each target, once any of them serves. Runs that share a boot then share the start of these processes,
+/// which may cost more than all their requests.
+pub async fn open_ahead(deployment: &Deployment) {
+    let Some(settings) = &Settings::all(deployment).into_iter().next() else { return };
+    for endpoint in settings.targets.iter().cycle() {
+        if is_broken() || timeout(OPENING_MOST, take(settings, endpoint)).await.is_ok_and(|it| it.is_ok()) {
+            break;
+        }
+        sleep(OPENING_PAUSE).await;
+    }
+    let open = |endpoint| async move {
+        let mut held = Vec::new();
+        while held.len() < OPENED_AHEAD.min(settings.pool)
+            && let Ok(worker) = take(settings, endpoint).await
+        {
+            held.push(worker);
+        }
+    };
+    let _ = timeout(OPENING_MOST, join_all(settings.targets.iter().map(open))).await;
+}
+
+/// Asks for a process for each target before the first request, so that they start while the servers do.
 pub fn start_spares(deployment: &Deployment) {
     let count = Settings::all(deployment).first().map_or(0, |settings| settings.targets.len());
     SHARED.with_borrow_mut(|shared| shared.spares = Vec::from_iter((0..count).map(|_| shared.start())));
@@ -223,7 +250,12 @@ impl Shared {
     /// A process for `endpoint` that has nothing to do.
     fn free(&mut self, settings: &Settings, endpoint: &Endpoint) -> Option<Process> {
         let mut own = self.nodes.remove(endpoint).unwrap_or_default();
-        own.iter().filter(|process| process.is_stuck(settings.timeout)).for_each(Process::close);
+        let mut stuck =
+            Vec::from_iter(own.iter().filter_map(|it| Some((it.stuck_for(settings.timeout)?, it))));
+        stuck.sort_by_key(|(silent, _)| *silent);
+        // The oldest request has met the start of a fault. Its library may repeat it after the failover, so that it counts twice.
+        let spared = usize::from(stuck.pop_if(|(silent, _)| *silent < START_MOST).is_some());
+        stuck.into_iter().for_each(|(_, process)| process.close());
         own.retain(|process| !process.is_over());
         let is_free = |process: &&Process| {
             let state = process.state();
@@ -232,7 +264,7 @@ impl Shared {
         let mut free = own.iter().filter(is_free).max_by_key(|process| process.state().is_open).cloned();
         // More would only wait for the same node.
         let is_opening = own.iter().any(|process| !process.state().is_open);
-        if free.is_none() && !is_opening && own.len() < settings.pool.max(2) {
+        if free.is_none() && !is_opening && own.len() - spared < settings.pool.max(2) {
             self.spares.retain(|spare| !spare.is_over());
             free = Some(self.spares.pop().unwrap_or_else(|| self.start()));
             own.extend(free.clone());

@@ -1,7 +1,7 @@
 //! The [boot](sim::boot) of programs, and what waits for its end.
 
 use super::life;
-use sim::description::Work;
+use sim::description::{Work, Workload};
 use sim::stack::{Deployment, Process, Setting, SettingKind, Task};
 use sim::task::{JoinSet, spawn};
 use sim::{boot, time};
@@ -44,7 +44,12 @@ pub(super) async fn finish(deployment: Arc<Deployment>) {
     let limit = deployment.duration(boot::BOOT);
     // It goes on after the limit, since only the first who waits for a program records that this is ready.
     let awaited = deployment.clone();
-    let mut ready: Task = Box::pin(async move { life::all_ready(&awaited).await });
+    let mut ready: Task = Box::pin(async move {
+        life::all_ready(&awaited).await;
+        if *awaited.workload() == Workload::ADAPTER {
+            clients::adapter::open_ahead(&awaited).await;
+        }
+    });
     if deployment.workload().work == Work::Flows {
         ready = crate::judging::learn_flows(deployment, ready);
     } else if crate::harness::is_used(&deployment) {
