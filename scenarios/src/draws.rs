@@ -7,6 +7,7 @@ use crate::diagnostics::Diagnostic;
 use crate::section::{Section, unknown};
 use crate::value::{self, Wrong};
 use serde::{Deserialize, Serialize};
+use sim::description::Workload;
 use sim::plan::Plan;
 use sim::rng::Stream;
 use sim::stack::{Choice, DRAW, DRAWN_SEED, Stack};
@@ -200,6 +201,10 @@ impl Open {
         };
         let mut choices = if has_load { choices(plan, stack) } else { own(&plan.settings) };
         choices.retain(|choice| !given.iter().any(|given| given == name(choice)));
+        // Only a sweep learns which operations an adapter offers.
+        if !is_sweep && *Workload::of(&plan.settings) == Workload::ADAPTER {
+            choices.retain(|choice| name(choice) != "workload.operations");
+        }
         for choice in &choices {
             let (name, plain) = (name(choice), plain(choice, stack));
             if name.starts_with(DRAW) || stack.setting(name).is_some_and(|setting| setting.default != plain) {

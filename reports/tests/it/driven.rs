@@ -76,7 +76,7 @@ fn the_trial_names_what_is_wrong_with_the_servers() {
 #[test]
 fn the_keys_of_a_compose_file_choose_operations_and_laws() {
     needs_programs!();
-    let keys = "client: adapter\n  rate: 3/s\n  operations: add put lock\n  expect: { linearizable: any }";
+    let keys = "client: adapter\n  duration: 8s\n  operations: add put lock\n  expect: { linearizable: any }";
     let folder = edited(&[("client: adapter", keys)]);
     let offers = [("OFFERS", "get put add count insert members")];
     let hogwash = |arguments: &[&str]| hogwash(folder.path(), &offers, arguments);
@@ -86,6 +86,28 @@ fn the_keys_of_a_compose_file_choose_operations_and_laws() {
     assert!(!events("write").contains("key=set") && events("add").contains("key=counter"));
     // A sweep would spare a server that makes requests.
     assert!(events("sum").contains("client-1") && !events("read").contains("primary-1"));
+}
+
+#[test]
+fn a_broken_adapter_is_never_the_fault_of_the_system() {
+    needs_programs!();
+    assert_says(&adapted("get put", "get", &["run"]), 4, &["no verdict", "the adapter answers `reading` to"]);
+    assert_says(&adapted("get put delete", "delete", &["run"]), 4, &["no verdict", "KeyError: 'name'"]);
+    let silent = edited(&[("python3 -S /adapter.py", "sleep 999")]);
+    assert_says(&hogwash(silent.path(), &[], &["run", "compose.yaml"]), 4, &["through the adapter"]);
+}
+
+#[test]
+fn servers_that_never_connect_still_get_requests() {
+    needs_programs!();
+    let third = "services:\n  third: { command: redis-server, expose: [6379] }";
+    let folder = edited(&[
+        ("services:", third),
+        ("image: redis:7", "expose: [6379]"),
+        ("--replicaof primary 6379", ""),
+    ]);
+    let tried = hogwash(folder.path(), &[("OFFERS", "get put")], &["check", "--adapter", "compose.yaml"]);
+    assert_says(&tried, 2, &["ok open third-1", "after writes to", "gives `null`"]);
 }
 
 #[test]

@@ -71,8 +71,8 @@ fn named<'a>(project: &'a Project, target: &str) -> Option<(&'a Service, Option<
     (!target.contains(':') || port.is_some() && service.may_serve_http()).then_some((service, port))
 }
 
-/// The key of `x-hogwash` that becomes the scenario's `[expect]`.
-pub(super) const EXPECT: &str = "expect";
+/// The keys of `x-hogwash` that stand at the top of the scenario.
+pub(super) const OF_SCENARIO: [&str; 2] = ["duration", "expect"];
 
 /// The keys of `[workload]`, each with its value in TOML and a comment.
 pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {

@@ -28,14 +28,7 @@ pub(super) fn scenario(project: &Project, folder: &Path) -> String {
         &format!("Made by `hogwash import {file}`. This file is yours: change it as you like."),
     );
     let _ = writeln!(text, "name = {}", quoted(&project.title));
-    let expected = project.workload.iter().filter(|(key, _)| key == workload::EXPECT);
-    text.extend(expected.map(|(key, laws)| format!("{key} = {laws}\n")));
-    let own_timing = project.driven.as_ref().and_then(crate::driven::Driven::timing);
-    text.push_str(&match &project.pipeline {
-        _ if own_timing.is_some() => own_timing.unwrap_or_default(),
-        Some((_, start)) => crate::pipeline::Pipeline::timing(*start),
-        None => project.tested.as_ref().map_or("duration = \"30s\"\n".to_owned(), clusters::Tested::timing),
-    });
+    text.push_str(&top_keys(project));
     project.absent.iter().for_each(|(_, why)| comment(&mut text, &project.hidden.conceal(why)));
     let folder = files::whole(folder);
     let all = &project.services;
@@ -51,7 +44,7 @@ pub(super) fn scenario(project: &Project, folder: &Path) -> String {
     text.extend(project.cluster.as_ref().map(|cluster| cluster.tables(&project.hidden)));
     text.push_str(&outside::table(project));
     text.push_str("\n[workload]\n");
-    let is_of_workload = |key: &str| ![outside::KEY, workload::EXPECT].contains(&key);
+    let is_of_workload = |key: &str| key != outside::KEY && !workload::OF_SCENARIO.contains(&key);
     for (key, value, why) in workload::keys(project).into_iter().filter(|(key, ..)| is_of_workload(key)) {
         comment(&mut text, why);
         let mut value = concealed(project, &key, value, false);
@@ -65,6 +58,19 @@ pub(super) fn scenario(project: &Project, folder: &Path) -> String {
     }
     let secrets = project.hidden.table(&text, &folder);
     text + &secrets
+}
+
+/// The keys at the top of the scenario. Those of `x-hogwash` replace the usual ones.
+fn top_keys(project: &Project) -> String {
+    let own_timing = project.driven.as_ref().and_then(crate::driven::Driven::timing);
+    let usual = own_timing.unwrap_or_else(|| match &project.pipeline {
+        Some((_, start)) => crate::pipeline::Pipeline::timing(*start),
+        None => project.tested.as_ref().map_or("duration = \"30s\"\n".to_owned(), clusters::Tested::timing),
+    });
+    let given = || project.workload.iter().filter(|(key, _)| workload::OF_SCENARIO.contains(&&**key));
+    let kept = usual.lines().filter(|line| given().all(|(key, _)| !line.starts_with(&format!("{key} ="))));
+    let given = given().map(|(key, value)| format!("{key} = {value}\n"));
+    kept.map(|line| format!("{line}\n")).chain(given).collect()
 }
 
 /// The TOML `value`, whose lines are paths, for a file in `folder`.

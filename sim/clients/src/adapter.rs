@@ -25,7 +25,6 @@ use serde_json::{Value, json};
 use sim::description::Workload;
 use sim::history::{Fact, Id, Isolation, ListStep};
 use sim::node::record;
-use sim::plan::Plan;
 use sim::rng::Stream;
 use std::sync::Arc;
 use workers::{Worker, offers};
@@ -254,10 +253,9 @@ fn kinds(settings: &Settings) -> impl Iterator<Item = &'static Operation> {
     offered.filter(move |kind| names_none || settings.makes(kind.word))
 }
 
-/// Records the kinds that the workload names and the adapter lacks. A seed that draws them knows nothing of its offers.
-pub(super) fn note_lacking(settings: &Settings, plan: Option<&Plan>) {
-    let is_drawn = plan.is_some_and(|plan| plan.usual.contains_key(super::settings::OPERATIONS));
-    if settings.protocol == Protocol::Adapter && !is_drawn {
+/// Records the kinds that the workload names and the adapter lacks.
+pub(super) fn note_lacking(settings: &Settings) {
+    if settings.protocol == Protocol::Adapter {
         for lacking in settings.operations.iter().filter(|word| *word != mix::ALL && !offers(word)) {
             mix::skip(&format!("`{lacking}`"), "the adapter doesn't offer it");
         }

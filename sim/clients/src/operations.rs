@@ -76,7 +76,7 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
             // The requests that were due meanwhile would all come at once. But a run without any would show nothing.
             if mix::prepare(&settings, end).await {
                 operations.retain(|operation| operation.at_ns >= Instant::now().as_nanos());
-                adapter::note_lacking(&settings, client.deployment.plan());
+                adapter::note_lacking(&settings);
             }
         }
         if let Some(begin) = settings.protocol.about().begin.filter(|_| client.index == 0 && settings.rereads)
@@ -132,6 +132,12 @@ impl Ask {
             Self::Step(step) => if step.is_read() { "read" } else { "change" }.to_owned(),
         }
     }
+}
+
+/// What may be silent if `endpoint` gives no answer.
+fn way_to(endpoint: &Endpoint, settings: &Settings) -> String {
+    let through = if settings.protocol == Protocol::Adapter { " through the adapter" } else { "" };
+    format!("{}{through}", endpoint.node)
 }
 
 /// A client with its connections.
@@ -345,13 +351,12 @@ impl Caller {
     ) -> Result<Digest, Trouble> {
         let settings = &self.settings;
         let left = || Duration::from_nanos(deadline.as_nanos().saturating_sub(Instant::now().as_nanos()));
-        let late =
-            || Trouble::Unavailable(Why::timeout(format!("no connection to {} in time", endpoint.node)));
+        let way = || way_to(endpoint, settings);
+        let late = || Trouble::Unavailable(Why::timeout(format!("no connection to {} in time", way())));
         let _room = timeout(left(), self.pool.room()).await.map_err(|_| late())?;
         let mut connection =
             timeout(left(), self.pool.take(settings, endpoint)).await.map_err(|_| late())??;
-        let unanswered =
-            |_| Trouble::Unknown(Why::timeout(format!("no answer of {} in time", endpoint.node)));
+        let unanswered = |_| Trouble::Unknown(Why::timeout(format!("no answer of {} in time", way())));
         let output = match ask {
             Ask::Publish => timeout(left(), messages::publish(&mut connection, settings, id))
                 .await

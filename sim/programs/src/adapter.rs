@@ -7,7 +7,8 @@ use sim::stack::{CannotRun, Deployment, RUN, listed_roles};
 use sim::task::{JoinHandle, spawn};
 use std::task::{Context, Poll};
 
-fn role(deployment: &Deployment) -> Option<&str> {
+/// The role of the adapter, if the workload has one.
+pub(crate) fn role(deployment: &Deployment) -> Option<&str> {
     deployment.workload().adapter(deployment.setting(Workload::ADAPTER_KEY))
 }
 

@@ -1,8 +1,10 @@
 //! Lets clients wait until each cluster has formed, and reports one that doesn't.
 //!
 //! A cluster has formed when all its members answer, and open connections among servers join them. That holds for any
-//! product, and also tells a cluster from servers that each run alone, which would seem to lose data.
+//! product, and also tells a cluster from servers that each run alone, which would seem to lose data. But the servers behind an
+//! adapter may keep no connections, or may wait for the adapter to join them. So their answers are enough after a while.
 
+use crate::adapter;
 use sim::history::{Fact, NodeIndex};
 use sim::net::{TcpStream, overlay};
 use sim::stack::{CLUSTER, Deployment};
@@ -11,6 +13,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 const POLL: Duration = Duration::from_millis(250);
+/// How long the servers behind an adapter are given to connect, once all of them answer.
+const CONNECTING: Duration = Duration::from_secs(10);
 
 /// The members of each cluster, by its name.
 fn clusters(deployment: &Deployment) -> BTreeMap<&str, Vec<NodeIndex>> {
@@ -35,10 +39,15 @@ pub(crate) async fn await_clusters(deployment: &Deployment, is_first: bool) {
     }
     for (name, members) in &clusters {
         // A connection that a wrong login ends is open for a moment, too.
-        let mut was_formed = false;
+        let (mut was_formed, mut unanswered) = (false, time::Instant::now());
         while !fault::have_begun() {
-            match obstacle(deployment, members).await {
+            let silent = silent(deployment, members).await;
+            if silent.is_some() {
+                unanswered = time::Instant::now();
+            }
+            match silent.or_else(|| apart(deployment, members)) {
                 None if was_formed => break,
+                Some(_) if adapter::role(deployment).is_some() && unanswered.elapsed() >= CONNECTING => break,
                 Some(why) if fault::are_over() => {
                     if is_first {
                         node::record(Fact::RunError {
@@ -57,24 +66,31 @@ pub(crate) async fn await_clusters(deployment: &Deployment, is_first: bool) {
 /// Why one of the clusters isn't whole now.
 pub(crate) async fn any_obstacle(deployment: &Deployment) -> Option<String> {
     for members in clusters(deployment).values() {
-        if let Some(why) = obstacle(deployment, members).await {
+        if let Some(why) = silent(deployment, members).await.or_else(|| apart(deployment, members)) {
             return Some(why);
         }
     }
     None
 }
 
-/// Why `members` aren't a cluster now.
-async fn obstacle(deployment: &Deployment, members: &[NodeIndex]) -> Option<String> {
-    let plan = |index: &NodeIndex| &deployment.nodes[index.0 as usize];
-    for node in members.iter().map(plan) {
+/// Which of `members` doesn't answer now.
+async fn silent(deployment: &Deployment, members: &[NodeIndex]) -> Option<String> {
+    for node in members.iter().map(|index| &deployment.nodes[index.0 as usize]) {
         let port = deployment.program(&node.role, "ready").and_then(|port| port.parse().ok()).unwrap_or(0);
         if port != 0 && TcpStream::connect(&node.name, port).await.is_err() {
             return Some(format!("{} never answers on port {port}", node.name));
         }
     }
-    let is_server =
-        |index: &NodeIndex| deployment.nodes.get(index.0 as usize).is_some_and(|node| !node.is_client());
+    None
+}
+
+/// Which of `members` no connections join with the first now.
+fn apart(deployment: &Deployment, members: &[NodeIndex]) -> Option<String> {
+    let plan = |index: &NodeIndex| &deployment.nodes[index.0 as usize];
+    let is_server = |index: &NodeIndex| {
+        let node = deployment.nodes.get(index.0 as usize);
+        node.is_some_and(|node| !node.is_client() && adapter::role(deployment) != Some(&node.role))
+    };
     let mut links = overlay::open_connections();
     links.retain(|ends| ends.iter().all(is_server));
     let joined = joined(*members.first()?, &links);

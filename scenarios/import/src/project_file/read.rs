@@ -189,7 +189,7 @@ fn workload(section: &Section<'_>, values: &Value, stack: &dyn Stack) -> Table {
             lines(value).iter().for_each(|path| check_path(section.log, path, written.span()));
         }
         if !is_outside {
-            let table = if name == crate::workload::EXPECT { "" } else { "\n[workload]" };
+            let table = if crate::workload::OF_SCENARIO.contains(&name) { "" } else { "\n[workload]" };
             let head = format!("nodes.service.run = \"true\"{table}");
             let problems = as_in_scenario(&head, &key, Spanned::new(written.span(), value), stack);
             problems.into_iter().for_each(|problem| section.log.push(problem));
@@ -206,7 +206,9 @@ fn as_in_scenario(
     value: Spanned<&Value>,
     stack: &dyn Stack,
 ) -> Vec<Diagnostic> {
-    let start = format!("name = \"check\"\nduration = \"30s\"\n{head}\n");
+    let duration =
+        if *key.get_ref() == "duration" && !head.contains('[') { "" } else { "duration = \"30s\"\n" };
+    let start = format!("name = \"check\"\n{duration}{head}\n");
     let text = format!("{start}{} = {}\n", Value::from(*key.get_ref()), value.get_ref());
     let Err(ScenarioError::Invalid(found)) = Scenario::parse(text.as_bytes(), PROJECT_FILE, stack) else {
         return Vec::new();
