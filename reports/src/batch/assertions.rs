@@ -29,7 +29,7 @@ pub(crate) fn show(assertions: &BTreeMap<String, u64>, names_all: bool) {
     }
     if let Some(runs) = assertions.get(THROTTLED) {
         println!(
-            "in {}, the drivers sent so much that hogwash added latency to all messages",
+            "in {}, the drivers sent so much that hogwash added latency to all messages, and paused them where that wasn't enough",
             counted(*runs, "run")
         );
     }

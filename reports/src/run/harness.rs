@@ -14,7 +14,7 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
         return found;
     }
     let (mut commands, mut latency) = (BTreeMap::<String, u64>::new(), None);
-    let mut unusual = BTreeSet::new();
+    let (mut unusual, mut pauses) = (BTreeSet::new(), 0);
     for event in run.events() {
         match event.fact {
             Fact::FaultStart { fault, .. } => {
@@ -25,6 +25,7 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
                 unusual.extend(inject.filter(is_unusual).map(|inject| inject.kind().word));
             }
             Fact::Command { name, .. } => *commands.entry(name).or_default() += 1,
+            Fact::Note { text } if text == programs::DRIVERS_PAUSED => pauses += 1,
             Fact::Throttle { by_ns } => {
                 latency = Some((latency.map_or(event.at_ns, |(from_ns, _)| from_ns), by_ns))
             }
@@ -51,11 +52,11 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     }
     if let Some((from_ns, by_ns)) = latency {
         let (from, by) = (readable(from_ns), readable(by_ns));
+        let paused =
+            if pauses > 0 { format!(", and paused them {}", counted(pauses, "time")) } else { String::new() };
         found.line(
             "latency",
-            format!(
-                "from {from} on, hogwash added up to {by} to each message, since the drivers sent so much"
-            ),
+            format!("the drivers sent so much that hogwash added up to {by} to each message from {from} on{paused}"),
         );
     }
     found.field("commands", commands);

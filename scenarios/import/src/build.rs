@@ -7,7 +7,7 @@ mod shell;
 pub(crate) mod tools;
 
 use crate::dockerfile::Recipe;
-use crate::dockerfile::steps::{Run, Source, Step, is_tool};
+use crate::dockerfile::steps::{Run, Source, Step, VENV, is_tool};
 use crate::files::{matching, within};
 use anyhow::{Context, Result, bail};
 use sim::history::Digest;
@@ -274,6 +274,17 @@ impl<'a> Build<'a> {
     /// Runs a command in the stage at `root`, where all its absolute paths lead. Returns what it prints.
     fn command(&self, run: &Run, root: &Path) -> Result<Vec<u8>> {
         let here = |path: &str| placed(root, &within(&run.folder, path));
+        if let [program, folder] = &run.words[..]
+            && program == VENV
+        {
+            // The build's one environment is always active, but scripts source this file.
+            let script = here(&format!("{folder}/bin/activate"));
+            check_within(root, &script)?;
+            fs::create_dir_all(here(&format!("{folder}/bin")))?;
+            let _ = fs::remove_file(&script);
+            fs::write(script, "")?;
+            return Ok(Vec::new());
+        }
         let mut words = vec![run.words[0].clone()];
         for (number, word) in run.words.iter().enumerate().skip(1) {
             let (flag, path) =

@@ -1,10 +1,12 @@
 //! Systems that the team's own program drives: through an adapter, or as an Antithesis harness.
 
-use crate::dockerfile::steps::Step;
-use crate::model::{Condition, Keys};
+use crate::dockerfile::Recipe;
+use crate::files::read_text;
+use crate::model::{Condition, Container, Keys};
+use crate::repository::is_code;
 use crate::service::Service;
 use crate::write::quoted;
-use crate::{Project, Selection, select, workload};
+use crate::{Project, select, workload};
 use anyhow::{Result, bail};
 use sim::description::{KIND, Workload};
 use sim::fault::EXEMPTIONS;
@@ -18,6 +20,8 @@ pub(super) const EXEMPT: &str = "exempt";
 pub(super) const LABELS: [&str; 2] = ["com.antithesis.exclude_from_faults", "com.antithesis.exclude.faults"];
 /// A program that can report `setup_complete` has its message, or else calls an SDK for that.
 const SETUP_SIGNS: [&[&str]; 2] = [&["antithesis_setup"], &["antithesis", "setup_complete"]];
+/// That call in the sources of Go, .NET, Java and TypeScript.
+const SETUP_CALLS: [&str; 2] = ["SetupComplete(", "setupComplete("];
 /// Two servers may be a primary and a replica that never takes over.
 const CLUSTER_LEAST: u64 = 3;
 
@@ -26,6 +30,8 @@ pub(super) struct Driven {
     is_harness: bool,
     /// Each with the faults that spare it.
     servers: Vec<(String, String)>,
+    /// The roles of a harness's drivers that a cut may hit.
+    drivers: Vec<String>,
     /// The number of their nodes.
     nodes: u64,
 }
@@ -51,14 +57,44 @@ fn imply(keys: &mut Keys, key: &str, value: String) {
     }
 }
 
+/// The services that `make` makes of `containers`. If the client `is_open` and they show a harness, `workload` says so.
+pub(super) fn services(
+    containers: &[Container],
+    workload: &mut Keys,
+    is_open: bool,
+    is_wanted: impl Fn(&Service) -> bool,
+    mut make: impl FnMut(Container) -> Result<Service>,
+) -> Result<Vec<Service>> {
+    let mut services = containers.iter().cloned().map(&mut make).collect::<Result<Vec<_>>>()?;
+    let is_open = is_open && ["client", "target", "adapter"].iter().all(|key| given(workload, key).is_none());
+    let counts = |service: &&Service| {
+        let mut service = (*service).clone();
+        service.deployment.is_in_harness = true;
+        is_wanted(&service)
+    };
+    let shows =
+        |service: &Service| given(&service.deployment.own, EXEMPT).is_some() || shows_harness(service);
+    if is_open && services.iter().filter(counts).any(shows) {
+        imply(workload, "client", quoted(Workload::HARNESS.name));
+    }
+    if given(workload, "client") == Some(Workload::HARNESS.name) {
+        for (service, container) in services.iter_mut().zip(containers) {
+            if !is_wanted(service) && counts(&&*service) {
+                let mut container = container.clone();
+                container.deployment.is_in_harness = true;
+                *service = make(container)?;
+            }
+        }
+    }
+    Ok(services)
+}
+
 /// Finds out whether `project` is such a system, and completes its keys.
-pub(super) fn arranged(mut project: Project, arguments: &Selection) -> Result<Project> {
-    let is_open = arguments.tests_cluster && given(&project.workload, "target").is_none();
+pub(super) fn arranged(mut project: Project) -> Result<Project> {
     let client = match given(&project.workload, "client") {
         _ if project.cluster.is_some() => return Ok(project),
         Some(client) => Workload::named(client),
-        None if given(&project.workload, "adapter").is_some() => Some(&Workload::ADAPTER),
-        None => (is_open && project.services.iter().any(shows_harness)).then_some(&Workload::HARNESS),
+        None => given(&project.workload, "adapter").map(|_| &Workload::ADAPTER),
     };
     match client {
         Some(client) if *client == Workload::ADAPTER => arrange_adapter(&mut project)?,
@@ -67,8 +103,15 @@ pub(super) fn arranged(mut project: Project, arguments: &Selection) -> Result<Pr
     }
     let servers = Vec::from_iter(project.services.iter().filter(|one| is_server(one, &project.services)));
     let exempt = |service: &Service| given(&service.deployment.own, EXEMPT).unwrap_or_default().to_owned();
+    let is_harness = client == Some(&Workload::HARNESS);
+    let is_driver = |service: &&Service| {
+        is_harness
+            && given(&service.deployment.own, KIND) == Some("client")
+            && !exempt(service).contains("network")
+    };
     project.driven = Some(Driven {
-        is_harness: client == Some(&Workload::HARNESS),
+        is_harness,
+        drivers: project.services.iter().filter(is_driver).map(Service::role).collect(),
         nodes: servers.iter().map(|service| service.deployment.replicas).sum(),
         servers: servers.into_iter().map(|service| (service.role(), exempt(service))).collect(),
     });
@@ -140,69 +183,91 @@ fn arrange_adapter(Project { services, workload, absent, .. }: &mut Project) -> 
     Ok(())
 }
 
-fn arrange_harness(Project { services, workload, absent, left_out, .. }: &mut Project) -> Result<()> {
+fn arrange_harness(Project { services, workload, absent, left_out, notes, .. }: &mut Project) -> Result<()> {
     // Without one of its services, a harness would only wait for its setup.
     let mut missing =
         absent.iter().filter(|(names, _)| left_out.iter().any(|service| names.contains(&service.name)));
     if let Some((_, why)) = missing.find(|(_, why)| !why.contains("`--without`")) {
         bail!("the harness can't run, since {why}");
     }
-    imply(workload, "client", quoted(Workload::HARNESS.name));
     imply(workload, "clients", "1".to_owned());
     imply(workload, "rate", quoted("2/s"));
     imply(workload, "timer-slack", quoted("1ms"));
-    let is_plain_server = |service: &Service| !has_templates(service) && !is_job(service, services);
-    let is_driver = |service: &Service| {
-        let is_awaited =
-            services.iter().flat_map(|other| &other.deployment.after).any(|(name, _)| *name == service.name);
+    let may_drive =
+        |service: &Service| service.ports.is_empty() && !is_used(service, services) && shows_harness(service);
+    let may_drive = Vec::from_iter(services.iter().map(may_drive));
+    let has_server = services.iter().zip(&may_drive).any(|(service, may)| !may && !is_job(service, services));
+    let is_driver = |(service, may_drive): (&Service, bool)| {
         let exempt = given(&service.deployment.own, EXEMPT).unwrap_or_default();
-        let only_drives = has_templates(service)
-            && service.ports.is_empty()
-            && !is_awaited
-            && services.iter().any(is_plain_server);
-        (only_drives || EXEMPTIONS.iter().all(|word| exempt.contains(word))) && !is_job(service, services)
+        (may_drive && has_server || EXEMPTIONS.iter().all(|word| exempt.contains(word)))
+            && !is_job(service, services)
+            && given(&service.deployment.own, KIND).is_none()
     };
-    let are_drivers = Vec::from_iter(services.iter().map(is_driver));
+    let are_drivers = Vec::from_iter(services.iter().zip(may_drive).map(is_driver));
+    let mut names = Vec::new();
     for (service, _) in services.iter_mut().zip(are_drivers).filter(|(_, is_driver)| *is_driver) {
         imply(&mut service.deployment.own, KIND, quoted("client"));
+        names.extend(given(&service.deployment.own, EXEMPT).is_none().then_some(service.name.as_str()));
     }
+    notes.extend((!names.is_empty()).then(|| {
+        format!("no fault kills or pauses the drivers ({}): `kind: server` in a service's `x-hogwash` changes that", names.join(", "))
+    }));
     Ok(())
+}
+
+/// Whether another of `all` waits for `service`, or has its name or address in its command or variables.
+fn is_used(service: &Service, all: &[Service]) -> bool {
+    let names = || service.aliases.iter().chain([&service.name]).chain(&service.deployment.rules.addresses);
+    let has_name = |text: &String| {
+        let mut words = text.split(|letter: char| !letter.is_alphanumeric() && !"-_.".contains(letter));
+        words.any(|word| names().any(|name| name == word))
+    };
+    all.iter().filter(|other| other.name != service.name).any(|other| {
+        other.deployment.after.iter().any(|(name, _)| *name == service.name)
+            || other.whole_command().iter().chain(other.environment.values()).any(has_name)
+    })
 }
 
 /// Whether `service` has test templates, or will have once it is built.
 fn has_templates(service: &Service) -> bool {
-    let is_within = |target: &str| Path::new(target).starts_with(TEMPLATES);
-    let steps = service.recipe.iter().flat_map(|recipe| &recipe.stages).flat_map(|stage| &stage.steps);
-    let is_built = steps.into_iter().any(|step| match step {
-        Step::Copy { target, .. } | Step::Folder(target) => is_within(target),
-        Step::Skipped(line) => line.contains(TEMPLATES),
-        Step::Script(_) => false,
-    });
     let is_in_archive = || service.archive.iter().any(|image| programs::images::has_file(image, TEMPLATES));
     let mut targets =
         service.mounts.iter().map(|(_, target)| target).chain(service.texts.iter().map(|(path, _)| path));
-    is_built
+    service.recipe.iter().any(|recipe| recipe.mentions(TEMPLATES))
         || service.find(TEMPLATES).is_some()
-        || targets.any(|target| is_within(target))
+        || targets.any(|target| Path::new(target).starts_with(TEMPLATES))
         || is_in_archive()
 }
 
+fn has_signs(text: &str) -> bool {
+    SETUP_SIGNS.iter().any(|signs| signs.iter().all(|sign| text.contains(sign)))
+}
+
+/// Whether `recipe` builds a program for Antithesis that reports `setup_complete`. Other images may copy the same sources.
+fn builds_setup(recipe: &Recipe) -> bool {
+    let copied = recipe.copied().into_iter();
+    let mut files = copied.flat_map(|path| crate::change::sources(&path, &|path| recipe.ignored.has(path)));
+    let reports = |text: String| has_signs(&text) || SETUP_CALLS.iter().any(|call| text.contains(call));
+    recipe.mentions("antithesis") && files.any(|file| is_code(&file) && read_text(&file).is_ok_and(reports))
+}
+
+/// Whether `service` has test templates, or can report `setup_complete`.
 fn shows_harness(service: &Service) -> bool {
-    let has_signs = |bytes: &[u8]| {
-        let text = String::from_utf8_lossy(bytes);
-        SETUP_SIGNS.iter().any(|signs| signs.iter().all(|sign| text.contains(sign)))
-    };
     #[expect(clippy::disallowed_methods, reason = "a project's programs are the host's files")]
     let read = |file: PathBuf| std::fs::read(file);
+    let has_signs_in = |file: PathBuf| {
+        file.is_file() && read(file).is_ok_and(|bytes| has_signs(&String::from_utf8_lossy(&bytes)))
+    };
     let words = service.whole_command();
-    let in_path = |word: &str| service.pin.as_ref().and_then(|pin| pin.image.program(word));
+    let in_path = |word: &str| match &service.pin {
+        Some(pin) => pin.image.program(word),
+        None => service.find(&format!("/usr/local/bin/{word}")),
+    };
     let file = |word: &str| -> Option<PathBuf> { service.find(word).or_else(|| in_path(word)) };
     let mut files = words.iter().flat_map(|word| select::words(word)).filter_map(file);
     has_templates(service)
-        || given(&service.deployment.own, EXEMPT).is_some()
-        || has_signs(words.join(" ").as_bytes())
-        || service.known().is_none()
-            && files.any(|file| file.is_file() && read(file).is_ok_and(|bytes| has_signs(&bytes)))
+        || has_signs(&words.join(" "))
+        || service.known().is_none() && (files.any(has_signs_in) || service.recipe.iter().any(builds_setup))
 }
 
 impl Driven {
@@ -241,6 +306,11 @@ impl Driven {
                 format!("cut = {{ from = {apart}, to = {others}, both-ways = true }}"),
             ));
         }
+        if !self.drivers.is_empty() {
+            let drivers = format!("{{ role = \"{}\" }}", self.drivers.join(", "));
+            let cut = format!("cut = {{ from = {apart}, to = {drivers}, both-ways = true }}");
+            faults.push(("cut-from-drivers", "chance = 0.4", 1, "1s..8s", cut));
+        }
         if self.is_harness {
             faults.push(("crash-in-a-command", "chance = 0.5", 8, "100ms..2s", format!("crash = {one}")));
             faults.push(("pause-in-a-command", "chance = 0.5", 16, "1s..3s", format!("pause = {paused}")));
@@ -262,6 +332,38 @@ impl Driven {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const MAIN: (&str, &str) = ("main.go", "lifecycle.SetupComplete(nil)");
+
+    fn project(compose: &str, files: &[(&str, &str)]) -> Project {
+        let selection = crate::Selection { tests_cluster: true, ..Default::default() };
+        Project::read(crate::tests::folder(compose, files).path(), &selection).unwrap()
+    }
+
+    #[test]
+    fn sources_show_a_harness_only_if_their_dockerfile_builds_them_for_antithesis() {
+        let is_harness = |step: &str| {
+            let dockerfile = format!("FROM golang\nCOPY . .\nRUN {step}\nCMD app");
+            let files = [MAIN, ("Dockerfile", &dockerfile)];
+            project("services: { app: { build: ., ports: [80] } }", &files).driven.is_some()
+        };
+        assert!(is_harness("$(go env GOPATH)/bin/antithesis-go-instrumentor . /out"));
+        assert!(!is_harness("go build"));
+    }
+
+    #[test]
+    fn a_driver_is_a_service_of_any_name_that_no_other_uses() {
+        let compose = "services:
+          one: { build: ., image: own, command: 'app --peer two:80' }
+          two: { image: own, environment: ['PEER=http://one:80'] }
+          test: { image: own }";
+        let dockerfile = "FROM golang\nCOPY . .\nRUN mkdir -p /opt/antithesis/catalog\nCMD app";
+        let project = project(compose, &[MAIN, ("Dockerfile", dockerfile)]);
+        let driven = project.driven.unwrap();
+        assert_eq!(Vec::from_iter(driven.servers.iter().map(|(role, _)| role)), ["one", "two"]);
+        assert_eq!(driven.drivers, ["test"]);
+        assert!(driven.faults().contains(r#"to = { role = "test" }"#));
+    }
 
     #[test]
     fn both_forms_of_a_label_name_the_same_faults() {

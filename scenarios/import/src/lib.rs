@@ -169,7 +169,8 @@ impl Project {
             Some(finder) => finder.service(container, is_wanted, &mut notes),
             None => Ok(Service::new(container, &mut notes)),
         };
-        let mut services = containers.iter().cloned().map(service).collect::<Result<Vec<_>>>()?;
+        let is_open = arguments.tests_cluster && cluster.is_none();
+        let mut services = driven::services(&containers, &mut workload, is_open, is_wanted, service)?;
         if let Some(cluster) = &mut cluster {
             kubernetes::stand_ins::choose(cluster, &mut services, arguments, &mut notes);
         }
@@ -225,7 +226,7 @@ impl Project {
             notes,
             missing_application,
         };
-        clusters::arrange(driven::arranged(project, arguments)?, arguments)
+        clusters::arrange(driven::arranged(project)?, arguments)
     }
 
     /// Whether built-in clients use its servers.

@@ -134,6 +134,8 @@ pub(super) struct Deployment {
     pub(super) migration: Option<String>,
     /// Whether it has rights at the API server of its cluster.
     pub(super) needs_api: bool,
+    /// Whether it is part of a harness, where a name such as `test` shows no tool for developers.
+    pub(super) is_in_harness: bool,
 }
 
 /// What the engine does with a container. Where a field is `None`, its image or the engine decides.

@@ -214,9 +214,7 @@ pub(super) fn add_builds(
     notes: &mut Vec<String>,
 ) -> Result<()> {
     add_named(containers, selection)?;
-    if selection.change.is_some() || containers.iter().any(|one| one.is_build_added) {
-        share_builds(containers);
-    }
+    share_builds(containers);
     let folder = compose_file.map(folder_of).filter(|folder| folder.join("Dockerfile").is_file());
     let built = Vec::from_iter(
         containers
@@ -259,7 +257,7 @@ fn is_only_named(container: &Container) -> bool {
     container.build.is_none() && container.archive.is_none() && !container.image.is_empty()
 }
 
-/// Gives a build to all users of its image, whose name may lead to another version.
+/// Gives a build to all users of its image, whose name may lead to another version, or to none.
 fn share_builds(containers: &mut [Container]) {
     for built in Vec::from_iter(containers.iter().filter(|container| container.build.is_some()).cloned()) {
         for user in containers

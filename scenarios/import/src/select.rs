@@ -225,7 +225,7 @@ fn is_for_developers(service: &Service) -> bool {
     TOOLS
         .split_whitespace()
         .any(|tool| tool == image_name(&service.image) || service.recipe.is_none() && tool == service.name)
-        || ["test", "tests", "e2e"].contains(&service.name.as_str())
+        || ["test", "tests", "e2e"].contains(&service.name.as_str()) && !service.deployment.is_in_harness
         || service.command.iter().any(|word| word == "flower")
 }
 

@@ -513,7 +513,7 @@ impl Sweep<'_> {
         let shown = match strike.family {
             Family::Dense => {
                 let words = dense::words(&plan, &Vec::from_iter(shown), self.work.stack.as_ref());
-                words.into_iter().chain(self.need_of_disks(system, &plan, &result)?).collect()
+                words.into_iter().chain(self.need_of_faults(system, &plan, &result)?).collect()
             }
             _ => shown.map(|fault| describe::fault_in(&plan, fault)).collect(),
         };

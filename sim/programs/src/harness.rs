@@ -99,13 +99,16 @@ pub(crate) fn check(
 }
 
 /// The node of `process` starts, and will run `program`.
-pub(crate) fn prepare(program: &mut Program, Process { deployment, node, .. }: &Process) {
+pub(crate) fn prepare(program: &mut Program, Process { deployment, node, incarnation, .. }: &Process) {
     let exempt = deployment.program(&node.role, EXEMPT).unwrap_or_default();
     EXEMPTIONS
         .into_iter()
         .filter(|kind| exempt.split_whitespace().any(|word| word == *kind))
         .for_each(fault::exempt);
     program.is_in_harness = is_used(deployment);
+    if program.is_in_harness && *incarnation > 1 {
+        composer::note_restart();
+    }
     if program.is_in_harness && !HAS_PAUSED.replace(true) {
         fault::pause(Duration::MAX);
     }

@@ -88,3 +88,6 @@ pub use probe::LIVENESS;
 pub use stack::{Alone, Hosting, OtherRelease, Software, other_release, output, software};
 #[cfg(not(live))]
 pub use starts::StartCache;
+
+/// The note of each pause that hogwash gives the drivers of a harness.
+pub const DRIVERS_PAUSED: &str = "hogwash: the drivers are paused, since they send so much";

@@ -213,3 +213,20 @@ fn nothing_is_copied_through_a_link_out_of_the_stage() {
     assert!(check_within(&root, &root).is_ok() && check_within(&root, &root.join("new/file")).is_ok());
     assert!(check_within(&root, &root.join("config/new/file")).is_err());
 }
+
+#[test]
+fn a_script_can_activate_the_environment_that_its_dockerfile_makes() {
+    let dockerfile = "FROM python\nWORKDIR /app\nRUN python3 -m venv --copies .venv\nCMD app";
+    let folder = folder(COMPOSE, &[("Dockerfile", dockerfile)]);
+    assert_eq!(build(folder.path(), true).unwrap().text("/app/.venv/bin/activate").as_deref(), Some(""));
+}
+
+#[test]
+fn an_instrumentor_that_the_build_has_installed_runs() {
+    let dockerfile = "FROM golang\nCOPY tool /go/bin/antithesis-go-instrumentor\nRUN chmod +x /go/bin/*\n\
+                      RUN `go env GOPATH`/bin/antithesis-go-instrumentor /out\nCMD app";
+    let tool = "#!/bin/sh\necho one > $1; echo two > $ANTITHESIS_SYMBOLS_DIR";
+    let folder = folder(COMPOSE, &[("Dockerfile", dockerfile), ("tool", tool)]);
+    let built = build(folder.path(), true).unwrap();
+    assert_eq!(["/out", "/symbols"].map(|path| built.text(path).unwrap()), ["one\n", "two\n"]);
+}

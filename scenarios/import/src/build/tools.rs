@@ -62,6 +62,10 @@ impl<'a> Tools<'a> {
         folders.map(|folder| folder.display().to_string()).join(":")
     }
 
+    fn build_path(&self) -> String {
+        format!("{}:{}", self.path("python-tools/shown"), machine_path())
+    }
+
     pub(super) fn runtime_path(&self) -> String {
         self.path("bin")
     }
@@ -85,7 +89,9 @@ impl<'a> Tools<'a> {
             });
             command
                 .envs(own)
+                .env("PATH", format!("{}:{}", root.join("go/bin").display(), self.build_path()))
                 .env("GOBIN", root.join("go/bin"))
+                .env("ANTITHESIS_SYMBOLS_DIR", root.join("symbols"))
                 .env("CARGO_INSTALL_ROOT", root.join("usr/local/cargo"));
             if words[0] == "make" {
                 command.env("DESTDIR", root);
@@ -120,7 +126,7 @@ impl<'a> Tools<'a> {
             Command::new(if program.starts_with("./") { folder.join(program) } else { program.into() });
         let venv = self.folder.join("venv");
         command.args(words[1..].iter().map(AsRef::as_ref)).current_dir(folder).stdin(Stdio::null());
-        command.env("PATH", format!("{}:{}", self.path("python-tools/shown"), machine_path()));
+        command.env("PATH", self.build_path());
         command
             .env("VIRTUAL_ENV", &venv)
             .env("UV_PROJECT_ENVIRONMENT", &venv)

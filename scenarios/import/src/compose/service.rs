@@ -252,6 +252,7 @@ fn deployment(name: &str, service: &Value, document: &Value) -> Result<Deploymen
         hostname: service.get("hostname").and_then(text),
         migration: None,
         needs_api: false,
+        is_in_harness: false,
         after: after(service, document)?,
         rules: rules::read(name, service, document)?,
         ignored: ignored::of_service(service),

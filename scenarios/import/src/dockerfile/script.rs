@@ -78,7 +78,8 @@ impl Script {
 
     /// The words of `command` from its program on, with the variables that the Dockerfile has set.
     fn words(&self, command: &str) -> Vec<String> {
-        let text = interpolated(command, &self.variables).unwrap_or_else(|_| command.to_owned());
+        let command = command.replace("$(go env GOPATH)", "/go").replace("`go env GOPATH`", "/go");
+        let text = interpolated(&command, &self.variables).unwrap_or(command);
         let text = text.trim_start_matches('(');
         let text = if text.contains('(') { text } else { text.trim_end_matches(')') };
         let words =

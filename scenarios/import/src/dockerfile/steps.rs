@@ -7,13 +7,39 @@ use crate::variables::Variables;
 use std::path::PathBuf;
 
 /// Package managers and compilers.
-const TOOLS: [&str; 26] = [
-    "pip", "uv", "poetry", "pipenv", "pdm", "npm", "npx", "yarn", "pnpm", "bun", "tsc", "go", "cargo",
-    "make", "mvn", "mvnw", "gradle", "gradlew", "bundle", "gem", "composer", "dotnet", "mix", "gcc", "cc",
+const TOOLS: [&str; 27] = [
+    "pip",
+    "uv",
+    "poetry",
+    "pipenv",
+    "pdm",
+    "npm",
+    "npx",
+    "yarn",
+    "pnpm",
+    "bun",
+    "tsc",
+    "go",
+    "cargo",
+    "make",
+    "mvn",
+    "mvnw",
+    "gradle",
+    "gradlew",
+    "bundle",
+    "gem",
+    "composer",
+    "dotnet",
+    "mix",
+    "gcc",
+    "cc",
     "rustc",
+    "antithesis-go-instrumentor",
 ];
 /// Commands that only change the files that they name.
 const FILES: [&str; 6] = ["mkdir", "cp", "mv", "chmod", "touch", "sed"];
+/// The command that stands for `python -m venv`. It takes only the folder.
+pub(crate) const VENV: &str = "venv";
 /// Programs that change no file, and whose output a script may use.
 pub(crate) const READERS: [&str; 16] = [
     "basename",
@@ -105,6 +131,10 @@ pub(crate) fn repeated(mut words: Vec<String>) -> Option<Vec<String>> {
     }
     if name(words.first()?).starts_with("python") && words.get(1)? == "-m" {
         words.drain(..2);
+        if words.first()? == VENV {
+            let folder = words.into_iter().skip(1).rfind(|word| !word.starts_with('-'))?;
+            return Some(vec![VENV.to_owned(), folder]);
+        }
     }
     if words.len() > 3 && words[..3] == ["yarn", "global", "add"] {
         words.splice(..3, ["npm", "install", "-g"].map(str::to_owned));

@@ -38,6 +38,14 @@ impl Recipe {
         steps
     }
 
+    /// Whether a command or a path of its steps has `text`.
+    pub(crate) fn mentions(&self, text: &str) -> bool {
+        self.steps().into_iter().any(|step| match step {
+            Step::Copy { target: own, .. } | Step::Folder(own) | Step::Skipped(own) => own.contains(text),
+            Step::Script(script) => script.text.contains(text),
+        })
+    }
+
     fn scripts(&self) -> impl Iterator<Item = &Script> {
         self.steps()
             .into_iter()

@@ -3,7 +3,7 @@
 use super::agenda::Agenda;
 use super::census::Census;
 use super::queue::Queue;
-use super::system::System;
+use super::system::{System, on};
 use super::{State, Sweep, Swept, blame};
 use crate::error::ScenarioError;
 use crate::fuzz::RunResult;
@@ -41,29 +41,67 @@ impl Sweep<'_> {
         Swept { state: if made < RUNS { swept.state } else { State::Complete }, ..swept }
     }
 
-    /// Whether the failure of a harness in `result` needs one of the faults of `plan` that Antithesis doesn't have, in words.
-    pub(super) fn need_of_disks(
+    /// Whether the failure of a harness in `result` needs a fault of `plan` that its makers may not expect, in words. Antithesis
+    /// has no power losses or disk faults, and kills only on request.
+    pub(super) fn need_of_faults(
         &self,
         system: &System,
         plan: &Plan,
         result: &RunResult,
     ) -> Result<Option<String>, ScenarioError> {
-        let mut milder = plan.clone();
-        milder.faults.retain(|fault| fault.inject.kind().group != Group::Disk);
-        for fault in &mut milder.faults {
-            if let Inject::PowerLoss(on) = &fault.inject {
-                fault.inject = Inject::Crash(on.clone());
-            }
-        }
-        if !system.is_harness() || !result.has_failed() || milder == *plan || (self.is_over)() {
+        if !system.is_harness() || !result.has_failed() {
             return Ok(None);
         }
-        let words = match blame::is_same(result, &self.work.run(&milder)?.result) {
-            true => "it needs no power loss and no disk fault",
-            false => {
-                "it needs a power loss or a disk fault: with only crashes in their place, it doesn't show"
+        let kills = without_disks(plan);
+        let pauses = without_kills(&kills);
+        let mut words = None;
+        for (harsher, milder, [needed, needless]) in [(plan, &kills, DISKS), (&kills, &pauses, KILLS)] {
+            if milder == harsher || (self.is_over)() {
+                continue;
             }
-        };
-        Ok(Some(words.to_owned()))
+            if !blame::is_same(result, &self.work.run(milder)?.result) {
+                return Ok(Some(needed.to_owned()));
+            }
+            words = Some(needless.to_owned());
+        }
+        Ok(words)
     }
+}
+
+/// What the result says if a failure needs these faults, and if it doesn't.
+const DISKS: [&str; 2] = [
+    "it seems to need a power loss or a failing disk: with only crashes in their place, it doesn't show",
+    "it needs no power loss and no failing disk",
+];
+const KILLS: [&str; 2] = [
+    "it seems to need a kill: with only pauses in their place, it doesn't show",
+    "it needs no kill, no power loss and no failing disk",
+];
+
+/// `plan` with crashes for its power losses, and without failing disks.
+fn without_disks(plan: &Plan) -> Plan {
+    let mut milder = plan.clone();
+    // A slow disk harms nothing, and without it the whole run would have other timings.
+    let is_slow = |inject: &Inject| matches!(inject, Inject::SlowDisk(_) | Inject::StuckDisk(_));
+    milder.faults.retain(|fault| fault.inject.kind().group != Group::Disk || is_slow(&fault.inject));
+    for fault in &mut milder.faults {
+        if let Inject::PowerLoss(on) = &fault.inject {
+            fault.inject = Inject::Crash(on.clone());
+        }
+    }
+    milder
+}
+
+/// `plan` with pauses for its crashes and stops.
+fn without_kills(plan: &Plan) -> Plan {
+    let mut milder = plan.clone();
+    for fault in &mut milder.faults {
+        match &fault.inject {
+            Inject::Crash(nodes) => fault.inject = Inject::Pause(nodes.clone()),
+            Inject::GracefulStop(stop) => fault.inject = Inject::Pause(on(&stop.nodes)),
+            _ => {}
+        }
+    }
+    milder.faults.retain(|fault| !fault.inject.restarts());
+    milder
 }

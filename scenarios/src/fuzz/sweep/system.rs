@@ -86,6 +86,19 @@ impl System {
         self.description.workload.work == description::Work::Harness
     }
 
+    /// The nodes that drive a harness, unless they are exempt from faults of the network.
+    pub(super) fn drivers(&self) -> Vec<String> {
+        let is_open = |role: &&description::Role| {
+            let exempt = self.plan.settings.get(&format!("{}.exempt", role.name));
+            self.is_harness()
+                && role.is_program
+                && role.kind.value == Kind::Client
+                && exempt.is_none_or(|kinds| !kinds.contains("network"))
+        };
+        let nodes = self.description.roles.iter().filter(is_open).flat_map(|role| role.nodes.clone());
+        without(&Vec::from_iter(nodes), &self.nodes())
+    }
+
     /// All nodes under test.
     pub(super) fn nodes(&self) -> Vec<String> {
         self.roles.iter().flat_map(|role| role.nodes.clone()).collect()

@@ -4,10 +4,10 @@
 //! another command, so shrinking removes commands as it does requests.
 
 use super::templates::{self, Command, Kind};
-use super::{FINISH_WITHIN, TEMPLATE, await_setup, sdk, throttle};
+use super::{EXEMPT, FINISH_WITHIN, TEMPLATE, await_setup, sdk, throttle};
 use crate::{End, Line, facts};
 use sim::control::{self, AbortHandle};
-use sim::description::Workload;
+use sim::description::{KIND, Workload};
 use sim::history::{Fact, NodeIndex};
 use sim::rng::Stream;
 use sim::stack::{Client, Deployment, Operation};
@@ -26,6 +26,8 @@ const WIDTHS: [usize; 4] = [1, 2, 4, 8];
 const ANYTIME_MOST: usize = 2;
 /// How long a harness without templates goes on after the faults.
 const CALM: Duration = Duration::from_secs(10);
+/// How long the last command waits after a restart. Harnesses that never meet a kill don't expect a server that is still starting.
+const RESTART: Duration = Duration::from_secs(5);
 /// The number of a failed command's last lines that explain it.
 const LINES_MOST: usize = 8;
 
@@ -49,6 +51,8 @@ struct Run {
     has_ended: bool,
     /// The number of evaluated assertions before the drivers.
     heard_before: u64,
+    /// When a container has last started again.
+    restarted: Option<Instant>,
 }
 
 thread_local! {
@@ -58,6 +62,10 @@ thread_local! {
 
 fn with<T>(work: impl FnOnce(&mut Run) -> T) -> Option<T> {
     RUN.with_borrow_mut(|run| run.as_mut().map(work))
+}
+
+pub(super) fn note_restart() {
+    with(|run| run.restarted = Some(Instant::now()));
 }
 
 /// The number of running commands of these `kinds`.
@@ -156,7 +164,7 @@ async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
     let (run, template, [first, singleton]) =
         draw(&commands, deployment.setting(TEMPLATE), &mut Stream::fixed(seed, "harness"));
     RUN.set(Some(run));
-    spawn(throttle::watch());
+    spawn(throttle::watch(pausable(&deployment)));
     let within = deployment.duration(FINISH_WITHIN);
     if let Some(first) = first
         && !finish(&first, within).await
@@ -179,7 +187,7 @@ async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
         && !fault::are_over()
         && !singleton.as_ref().is_some_and(|task| task.is_finished())
     {
-        if commands.is_empty() || running(&WITH_FAULTS) > 0 {
+        if (commands.is_empty() || running(&WITH_FAULTS) > 0) && !throttle::is_pausing() {
             coverage::reach(Workload::DRIVER_RUNS);
         }
         sleep(TICK).await;
@@ -193,6 +201,24 @@ async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
         sleep(TICK).await;
     }
     control::end_load();
+}
+
+/// The nodes that only drive, and aren't exempt from pauses.
+fn pausable(deployment: &Deployment) -> Vec<NodeIndex> {
+    let is_pausable = |role: &str| {
+        deployment.program(role, KIND) == Some("client")
+            && deployment.program(role, EXEMPT).is_none_or(|kinds| !kinds.contains("pause"))
+    };
+    (0..)
+        .zip(&deployment.nodes)
+        .filter(|(_, node)| is_pausable(&node.role))
+        .map(|(index, _)| NodeIndex(index))
+        .collect()
+}
+
+/// Whether the harness expects faults now.
+pub(super) fn may_pause() -> bool {
+    with(|run| run.is_driving) == Some(true) && !sdk::is_quiet()
 }
 
 /// Ends the run without a verdict.
@@ -241,6 +267,9 @@ pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
             give_up(format!("`{name}` can't run, since a command hasn't ended within `finish-within`"));
         }
         last = other;
+    }
+    if let Some(restarted) = with(|run| run.restarted).flatten().filter(|_| last.is_some()) {
+        sleep_until(restarted + RESTART).await;
     }
     let is_idle = |run: &mut Run| run.has_template && !run.has_ended && run.heard_before == sdk::evaluated();
     match last {

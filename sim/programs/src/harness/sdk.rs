@@ -60,6 +60,11 @@ pub(super) fn evaluated() -> u64 {
     EVALUATED.get()
 }
 
+/// Whether a program has asked for no faults now.
+pub(super) fn is_quiet() -> bool {
+    time::Instant::now().as_nanos() < QUIET_NS.get()
+}
+
 /// Lets the faults begin, unless a program has asked for a longer pause.
 pub(super) fn resume_faults() {
     fault::resume();

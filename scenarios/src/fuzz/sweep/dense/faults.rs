@@ -20,6 +20,8 @@ const RESTARTS_MOST: u64 = 10;
 /// The share of walks and bursts that are rough, and the kills at rare calls that these get. A rough walk also disturbs catching up.
 const ROUGH_SHARE: f64 = 0.4;
 const RARE_KILLS: u64 = 4;
+/// The share of faults of links that also hit those to a harness's drivers. In the others, a lone member still gets requests.
+const DRIVERS_SHARE: f64 = 0.3;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
@@ -143,7 +145,8 @@ impl Faults<'_> {
     /// heals whatever is wrong in memory.
     fn kinds(&mut self, style: Style) -> Vec<Kind> {
         let mut others = OF_NODES.to_vec();
-        others.extend(OF_LINKS.iter().filter(|_| self.system.nodes().len() > 1));
+        others
+            .extend(OF_LINKS.iter().filter(|_| self.system.nodes().len() + self.system.drivers().len() > 1));
         others.retain(|kind| style != Style::Walk || ABSENCES.contains(kind));
         let (mut kills, mut stops) = (KILLS.to_vec(), vec![K::Stop]);
         for kinds in [&mut others, &mut kills, &mut stops] {
@@ -274,7 +277,11 @@ impl Faults<'_> {
 
     pub(super) fn inject(&mut self, kind: Kind, nodes: &[String]) -> Inject {
         let (from, all) = (nodes.to_vec(), self.system.nodes());
-        let (to, both_ways) = (without(&all, nodes), self.rng.chance(0.5));
+        let (mut to, both_ways) = (without(&all, nodes), self.rng.chance(0.5));
+        let drivers = self.system.drivers();
+        if !drivers.is_empty() && (to.is_empty() || self.rng.chance(DRIVERS_SHARE)) {
+            to.extend(drivers);
+        }
         match kind {
             K::Crash => Inject::Crash(on(nodes)),
             K::PowerLoss => Inject::PowerLoss(on(nodes)),

@@ -15,6 +15,7 @@ use bytes::Bytes;
 use sim::fs::volume;
 use std::cell::{Cell, OnceCell, RefCell};
 use std::fs;
+use std::io::{Seek, SeekFrom};
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd};
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
@@ -173,6 +174,15 @@ impl File {
 
     /// Writes at `at`, or where the kernel is, and moves its offset then.
     pub(crate) fn write(&self, bytes: Vec<u8>, at: Option<u64>) -> Answer<usize> {
+        self.put(bytes.into(), at, false)
+    }
+
+    /// The same for `zeros`, which take no memory at the file's end. They take space on the simulated disk all the same.
+    pub(crate) fn write_zeros(&self, zeros: &'static [u8], at: Option<u64>) -> Answer<usize> {
+        self.put(Bytes::from_static(zeros), at, true)
+    }
+
+    fn put(&self, bytes: Bytes, at: Option<u64>, are_zeros: bool) -> Answer<usize> {
         if bytes.is_empty() {
             return Ok(0);
         }
@@ -186,11 +196,18 @@ impl File {
         if start > i64::MAX as u64 {
             return Err(Errno(libc::EINVAL));
         }
-        let bytes = Bytes::from(bytes);
         if self.is_in_memory() {
             volume::set_length(&self.handle, self.length().max(start + bytes.len() as u64))?;
         } else {
             volume::write(&self.handle, start, bytes.clone())?;
+        }
+        if are_zeros && start >= self.length() {
+            self.kernel().set_len(start + bytes.len() as u64)?;
+            if at.is_none() {
+                self.kernel().seek(SeekFrom::End(0))?;
+            }
+            self.is_written();
+            return Ok(bytes.len());
         }
         let (file, from, length) = (self.kernel().as_raw_fd(), bytes.as_ptr().cast(), bytes.len());
         // SAFETY: the bytes live through the call.

@@ -17,6 +17,8 @@ use std::time::Duration;
 
 /// Maximum number of bytes at once.
 const PART: usize = 256 << 10;
+/// Most parts of a log that was allocated in advance. A test that copies its servers' data would take gigabytes for them.
+static ZEROS: [u8; PART] = [0; PART];
 /// Linux's maximum for a call.
 const MOST: u64 = 0x7FFF_F000;
 
@@ -163,7 +165,11 @@ impl Thread {
     fn put_into_file(&self, to: &mut Side, bytes: Vec<u8>) -> Answer<usize> {
         let written = match (to.open.as_ref().map(|open| &open.kind), to.file.as_deref(), to.offset) {
             (Some(FileKind::File(file)), _, offset) => {
-                let written = file.write(bytes, offset)?;
+                let written = if bytes == ZEROS {
+                    file.write_zeros(&ZEROS, offset)
+                } else {
+                    file.write(bytes, offset)
+                }?;
                 file.tell(libc::IN_MODIFY);
                 written
             }
