@@ -1,6 +1,7 @@
 //! Whether clients asked the smaller side of each partition. If not, a run says nothing about what that side would answer.
 
 use invariants::outage::stays_with;
+use sim::description::Workload;
 use sim::fault::{Inject, Leaders, Member};
 use sim::history::{Event, Fact, NodeIndex};
 use sim::plan::Plan;
@@ -68,8 +69,9 @@ impl Minorities {
 
     /// One for each partition among the replicas of a program in `plan`.
     pub fn all(&self, plan: &Plan) -> Vec<Minority> {
-        let groups =
-            if plan.is_programs() { sim::description::System::of(plan).groups() } else { Vec::new() };
+        // A harness has its own clients.
+        let has_clients = plan.is_programs() && *Workload::of(&plan.settings) != Workload::HARNESS;
+        let groups = if has_clients { sim::description::System::of(plan).groups() } else { Vec::new() };
         let name = |node: &NodeIndex| plan.nodes[node.0 as usize].name.clone();
         let minority = |(index, seen): (&u32, &Seen)| {
             let fault = plan.faults.get(*index as usize)?;

@@ -204,6 +204,8 @@ fn commands_run_in_the_order_of_their_kinds() {
     let batch =
         hogwash(folder.path(), &[], &["fuzz", "compose.yaml", "--seeds", "8", "--base", "0", "--jobs", "1"]);
     assert_says(&batch, 0, &["assertions and commands: 7 of 8 reached", "never true"]);
+    let one = hogwash(folder.path(), &[], &["fuzz", "compose.yaml", "--seeds", "1"]);
+    assert_says(&one, 0, &["never: main/"]);
 }
 
 #[test]
@@ -232,6 +234,47 @@ fn a_failed_assertion_is_named_and_shrinking_removes_commands() {
     let failure = r#"the assertion `few` fails on workload-app-1 at a.go:7: {"n":1}"#;
     assert_says(&hogwash(&["run", "compose.yaml"]), 1, &[failure]);
     assert_says(&hogwash(&["shrink", "latest", crate::NO_LIMIT]), 0, &["0 faults, 3 requests"]);
+}
+
+/// A harness whose server counts its starts in its answers, and whose `driver` is a program in Python with a function `ask`.
+fn counting(driver: &str) -> TempDir {
+    let server = "import socket\nopen('/starts', 'a').write('x')\nown = socket.create_server(('', 80))\n\
+                  while True: own.accept()[0].send(open('/starts', 'rb').read())";
+    let ask = "import os, socket, time\ndef ask():\n  try: return socket.create_connection(('server', 80), 1).recv(99)\n  \
+               except OSError: return b''\n";
+    let folder = tempfile::tempdir().unwrap();
+    let start = format!("{SET_UP}; exec python3 -c \"$0\"").replace('$', "$$");
+    let compose = serde_json::json!({"services": {
+        "server": {"command": ["python3", "-c", server], "ports": [80]},
+        "test": {"command": ["sh", "-c", start, format!("{ask}{driver}").replace('$', "$$")]},
+    }});
+    std::fs::write(folder.path().join("compose.yaml"), compose.to_string()).unwrap();
+    folder
+}
+
+#[test]
+#[ignore = "slow: it sweeps"]
+fn a_sweep_goes_on_without_an_evaluated_assertion_and_names_the_need_of_a_kill() {
+    needs_programs!();
+    let fail = assertion("always", "one start", true, false);
+    let folder = counting(&format!("while len(ask()) < 2: time.sleep(0.2)\nos.system({fail:?})"));
+    let sweep = hogwash(folder.path(), &[], &["fuzz", "compose.yaml", "--sweep", "--jobs", "1"]);
+    assert_says(&sweep, 1, &["the assertion `one start` fails", "it seems to need a kill"]);
+}
+
+#[test]
+#[ignore = "slow: its driver never waits"]
+fn drivers_that_latency_does_not_slow_enough_are_paused() {
+    needs_programs!();
+    let folder = counting(
+        "import threading\ndef work():\n  while time.monotonic() < end: ask()\nend = time.monotonic() + 4\n\
+         for _ in range(16): threading.Thread(target=work).start()",
+    );
+    assert_says(
+        &hogwash(folder.path(), &[], &["run", "compose.yaml"]),
+        4,
+        &["up to 16ms", "and paused them"],
+    );
 }
 
 #[test]

@@ -284,10 +284,12 @@ impl Scope<'_> {
                 };
             }
             Instruction::Copy(copy) => {
-                stage.steps.push(self.copy("COPY", &copy.options, &copy.src, &copy.dest, &stage.folder))
+                let step = self.copy("COPY", &copy.options, &copy.src, &copy.dest, &stage.folder);
+                stage.steps.extend(steps::with_mode(step, self.values(&copy.options, "chmod").pop()));
             }
             Instruction::Add(add) => {
-                stage.steps.push(self.copy("ADD", &add.options, &add.src, &add.dest, &stage.folder))
+                let step = self.copy("ADD", &add.options, &add.src, &add.dest, &stage.folder);
+                stage.steps.extend(steps::with_mode(step, self.values(&add.options, "chmod").pop()));
             }
             Instruction::Run(run) => self.run(run, stage),
             _ => {}

@@ -14,7 +14,7 @@ use sim::stack::{CLUSTER, listed_roles};
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
-const TEMPLATES: &str = "/opt/antithesis/test/v1";
+pub(super) const TEMPLATES: &str = "/opt/antithesis/test/v1";
 /// The key of a role for the faults that spare it, and the labels that say the same.
 pub(super) const EXEMPT: &str = "exempt";
 pub(super) const LABELS: [&str; 2] = ["com.antithesis.exclude_from_faults", "com.antithesis.exclude.faults"];

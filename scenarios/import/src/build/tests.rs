@@ -230,3 +230,12 @@ fn an_instrumentor_that_the_build_has_installed_runs() {
     let built = build(folder.path(), true).unwrap();
     assert_eq!(["/out", "/symbols"].map(|path| built.text(path).unwrap()), ["one\n", "two\n"]);
 }
+
+#[test]
+fn a_command_of_a_harness_may_be_a_link_to_a_file_that_its_copy_makes_executable() {
+    let dockerfile = "FROM debian\nCOPY --chmod=0755 all /bin/\nWORKDIR /opt/antithesis/test/v1/a\n\
+                      RUN ln -s /bin/all /opt/antithesis/test/v1/a/anytime_b\nCMD app";
+    let folder = folder(COMPOSE, &[("Dockerfile", dockerfile), ("all", "")]);
+    let command = build(folder.path(), true).unwrap().project.services[0].find("anytime_b").unwrap();
+    assert_ne!(std::os::unix::fs::MetadataExt::mode(&command.metadata().unwrap()) & 0o100, 0);
+}

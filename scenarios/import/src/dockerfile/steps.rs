@@ -1,7 +1,7 @@
 //! The steps of a build that this machine can repeat: copies, and the commands of package managers and compilers. Others, such as
 //! `apt-get` and `useradd`, would change the machine itself.
 
-use super::script::Script;
+use super::script::{self, Script};
 use crate::files::name;
 use crate::variables::Variables;
 use std::path::PathBuf;
@@ -110,6 +110,21 @@ pub(crate) struct Run {
     pub(crate) environment: Variables,
 }
 
+/// The step `copy`, and one that makes its target executable if the `mode` of its `--chmod` does.
+pub(super) fn with_mode(copy: Step, mode: Option<String>) -> Vec<Step> {
+    let is_executable = mode.is_some_and(|mode| {
+        u32::from_str_radix(&mode, 8)
+            .map_or(mode.contains('x') && !mode.contains('-'), |bits| bits & 0o111 != 0)
+    });
+    let chmod = match &copy {
+        Step::Copy { target, .. } if is_executable => {
+            script::steps(&format!("chmod -R +x {}", sim::text::quoted(target)), "/", &Variables::new())
+        }
+        _ => Vec::new(),
+    };
+    [vec![copy], chmod].concat()
+}
+
 /// Whether the command `words` installs or compiles something.
 pub(crate) fn is_tool(words: &[String]) -> bool {
     words.first().is_some_and(|program| TOOLS.contains(&name(program)))
@@ -141,7 +156,9 @@ pub(crate) fn repeated(mut words: Vec<String>) -> Option<Vec<String>> {
     }
     let program = name(words.first()?).to_owned();
     let program = if program.starts_with("pip3") { "pip".to_owned() } else { program };
-    if FILES.contains(&program.as_str()) {
+    // Other links mostly lead to files of the base image. One program is often all commands of a harness.
+    let links_command = program == "ln" && words.last()?.starts_with(crate::driven::TEMPLATES);
+    if FILES.contains(&program.as_str()) || links_command {
         let is_edit = program != "sed" || words.get(1).is_some_and(|word| word == "-i");
         words[0] = program;
         return is_edit.then_some(words);

@@ -49,7 +49,8 @@ impl Sweep<'_> {
         plan: &Plan,
         result: &RunResult,
     ) -> Result<Option<String>, ScenarioError> {
-        if !system.is_harness() || !result.has_failed() {
+        let is_silent = matches!(result, RunResult::Ended(summary) if summary.shows_nothing().is_some());
+        if !system.is_harness() || !result.has_failed() || is_silent {
             return Ok(None);
         }
         let kills = without_disks(plan);

@@ -164,6 +164,7 @@ async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
     let (run, template, [first, singleton]) =
         draw(&commands, deployment.setting(TEMPLATE), &mut Stream::fixed(seed, "harness"));
     RUN.set(Some(run));
+    announce(&commands, deployment.setting(TEMPLATE));
     spawn(throttle::watch(pausable(&deployment)));
     let within = deployment.duration(FINISH_WITHIN);
     if let Some(first) = first
@@ -201,6 +202,22 @@ async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
         sleep(TICK).await;
     }
     control::end_load();
+}
+
+/// Records the commands that some run could draw as marks, so that a batch lists those that no run has started.
+fn announce(commands: &[Command], wanted: &str) {
+    for command in commands.iter().filter(|command| wanted.is_empty() || command.template == wanted) {
+        let (name, place, detail) = (format!("{} ends well", command.name), String::new(), String::new());
+        node::record(Fact::Assertion {
+            name,
+            place,
+            is_mark: true,
+            is_due: true,
+            hit: false,
+            ok: false,
+            detail,
+        });
+    }
 }
 
 /// The nodes that only drive, and aren't exempt from pauses.

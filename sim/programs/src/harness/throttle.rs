@@ -18,6 +18,8 @@ const STEPS_MS: [u64; 3] = [4, 8, 16];
 const NUMBER: u32 = 1 << 30;
 /// The length of a pause. Pauses are few and long, since each makes the open requests time out.
 const PAUSE_TICKS: u64 = 150;
+/// The messages that pauses leave for each tick. With more, etcd's harness makes under ten runs in a CPU minute.
+const PAUSED_PER_TICK: u64 = 3;
 
 thread_local! {
     /// Each world has its own thread.
@@ -27,13 +29,13 @@ thread_local! {
 /// Adds more latency each time that the messages exceed their budget, and then pauses `drivers` whenever they do.
 pub(super) async fn watch(drivers: Vec<NodeIndex>) {
     for by in STEPS_MS.map(Duration::from_millis) {
-        exceed(SAVED_MOST).await;
+        exceed(PER_TICK, SAVED_MOST).await;
         control::heal(NUMBER);
         control::impair(NUMBER, [None, None], &Impairment::Delay(by - by / 8..by + by / 8));
         node::record(Fact::Throttle { by_ns: u64::try_from(by.as_nanos()).unwrap_or(u64::MAX) });
     }
     while !drivers.is_empty() {
-        exceed(PAUSE_TICKS * PER_TICK).await;
+        exceed(PAUSED_PER_TICK, PAUSE_TICKS * PAUSED_PER_TICK).await;
         if composer::may_pause() {
             node::record(Fact::Note { text: crate::DRIVERS_PAUSED.to_owned() });
             IS_PAUSING.set(true);
@@ -51,11 +53,11 @@ pub(super) fn is_pausing() -> bool {
     IS_PAUSING.get()
 }
 
-/// Waits until the messages are more than `saved_most` ahead of their budget.
-async fn exceed(saved_most: u64) {
+/// Waits until the messages are more than `saved_most` ahead of a budget of `per_tick`.
+async fn exceed(per_tick: u64, saved_most: u64) {
     let mut allowed = control::messages() + saved_most;
     while control::messages() <= allowed {
-        allowed = (allowed + PER_TICK).min(control::messages() + saved_most);
+        allowed = (allowed + per_tick).min(control::messages() + saved_most);
         time::sleep(TICK).await;
     }
 }

@@ -332,6 +332,17 @@ fn paths_are_resolved_as_on_linux() {
 }
 
 #[test]
+fn a_copy_of_a_file_that_is_mostly_zeros_equals_it() {
+    needs_programs!();
+    prints(
+        "a, b = (os.open(name, os.O_RDWR | os.O_CREAT) for name in 'ab'); os.pwrite(a, b'x', 1 << 20); os.ftruncate(a, 2 << 20)\n\
+        os.write(b, b'y' * 300000); os.lseek(b, 0, 0); print(os.copy_file_range(a, b, 9 << 20), os.lseek(b, 0, 1))\n\
+        print(os.pread(a, 9 << 20, 0) == os.pread(b, 9 << 20, 0))",
+        &["2097152 2097152", "True"],
+    );
+}
+
+#[test]
 fn rarer_calls_on_files_work_as_on_linux() {
     needs_programs!();
     prints(
