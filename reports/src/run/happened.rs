@@ -271,7 +271,8 @@ impl Happened {
                 Some(_) if !self.causes.contains_key(&index) => {
                     format!("{}: never triggered", describe::fault(fault))
                 }
-                _ => describe::fault(fault),
+                Some(_) => format!("{}: triggered, but never began", describe::fault(fault)),
+                None => describe::fault(fault),
             })
         };
         (0..).zip(&plan.faults).map(told).collect()

@@ -73,7 +73,7 @@ facts! {
         text: String
     }
 
-    /// An event triggered a fault, which begins after its delay.
+    /// An event triggered a fault, which begins after its delay, unless its time is over by then.
     SetOff = 11 "set-off" {
         /// Its index in the plan.
         fault: u32,

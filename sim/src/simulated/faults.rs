@@ -52,11 +52,12 @@ pub(crate) fn set_off(kernel: &mut Kernel, set_off: Vec<SetOff>) {
         let Schedule { end_ns, after: Some(after), .. } = fault.schedule() else { continue };
         let start_ns = kernel.event_queue.now_ns().saturating_add(after.delay_ns);
         let end_ns = start_ns.saturating_add(after.length_ns).min(end_ns);
+        // Also if it never starts, so that an earlier end of the run doesn't take this event from its past.
+        kernel.record(WORLD, Fact::SetOff { fault: index, event, cause });
         // All faults end with the plan's duration, so this one never starts.
         if start_ns >= end_ns {
             continue;
         }
-        kernel.record(WORLD, Fact::SetOff { fault: index, event, cause });
         plan_beginning(kernel, Beginning { index, fault, start_ns, end_ns, trigger_node, has_waited: false });
     }
 }

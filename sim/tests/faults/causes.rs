@@ -89,7 +89,8 @@ fn what_nothing_sets_off_never_begins() {
     let crash = fault(39_500 * MILLISECOND, 40 * SECOND, Inject::Crash(on(&["server-1"])));
     let (_, events) = run(&two_servers(vec![never, late, crash]), idle);
     assert_eq!(boots_of(&events, 1), [0], "the run's end heals all, so that nothing begins after it");
-    assert!(set_off(&events).is_empty());
+    // A longer run has this event too.
+    assert_eq!(set_off(&events), [(39_500, 1, "the process of server-1 ended".to_owned(), "exit")]);
 }
 
 /// The `nth` event of its kind.
