@@ -128,7 +128,7 @@ pub(super) fn evidence(
     [vec![flow.line()], lines, vec![format!("cure: {}", cure(flow, effect, cause))]].concat()
 }
 
-fn of_fault(Fault { what, from_ns, to_ns }: &Fault) -> String {
+fn of_fault(Fault { what, from_ns, to_ns, .. }: &Fault) -> String {
     format!("fault: {what} for {}", readable(to_ns - from_ns))
 }
 

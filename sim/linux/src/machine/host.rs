@@ -164,17 +164,21 @@ impl Host {
         host.shared.with(|page| page.random = sim::node::stream("rdrand").next_u64());
         host.shared.with(|page| host.disk.lower.describe(&mut page.lower));
         super::conversation::apply_seed(&host);
-        ANSWERED.into_iter().for_each(|name| host.answer_for(name));
-        let tops = host.sdk_files.iter().filter_map(|path| path.split('/').nth(1));
-        tops.for_each(|name| host.answer_for(name));
-        host.disk.roots().iter().for_each(|name| host.answer_for(name));
-        host.disk.lower.checkouts.names().for_each(|name| host.answer_for(&name));
-        let top = host.disk.lower.checkouts.own().and_then(|own| own.iter().nth(1)?.to_str());
-        top.inspect(|name| host.answer_for(name));
-        if crate::inputs::are_noted() {
-            host.answer_for_all();
-        }
+        host.answer_for_own_folders();
         Ok(host)
+    }
+
+    fn answer_for_own_folders(&self) {
+        ANSWERED.into_iter().for_each(|name| self.answer_for(name));
+        let tops = self.sdk_files.iter().filter_map(|path| path.split('/').nth(1));
+        tops.for_each(|name| self.answer_for(name));
+        self.disk.roots().iter().for_each(|name| self.answer_for(name));
+        self.disk.lower.checkouts.names().for_each(|name| self.answer_for(&name));
+        let top = self.disk.lower.checkouts.own().and_then(|own| own.iter().nth(1)?.to_str());
+        top.inspect(|name| self.answer_for(name));
+        if crate::inputs::are_noted() {
+            self.answer_for_all();
+        }
     }
 
     pub(crate) fn name(&self) -> &str {
