@@ -144,8 +144,8 @@ impl Search<'_> {
     fn single(&mut self, all: &[&Held], length_ns: u64) -> Option<Vec<Pick>> {
         let mut longest = all.to_vec();
         longest.sort_by_key(|held| Reverse(held.lasted_ns));
-        let singles = longest.iter().take(SINGLES_MAX).map(|held| vec![lasting(&held.pick, length_ns)]);
-        singles.into_iter().find(|single| self.wanted(single).is_some())
+        let mut singles = longest.iter().take(SINGLES_MAX).map(|held| vec![lasting(&held.pick, length_ns)]);
+        singles.find(|single| self.wanted(single).is_some())
     }
 
     /// One stall that fails if it lasts as long as `all` together: one of the longest, or the one with which they become too long.
@@ -302,7 +302,10 @@ impl Cause {
         until: Instant,
     ) -> Option<Self> {
         let of = |kind| Self::of(bench, failure(kind)?, name, until);
-        match of(SeedKind::Stalls) {
+        // Stalls may be hundreds, and must leave time for the few pauses.
+        let left = until.saturating_duration_since(Instant::now());
+        let sooner = failure(SeedKind::Pauses).and(until.checked_sub(left / 2)).unwrap_or(until);
+        match failure(SeedKind::Stalls).and_then(|seen| Self::of(bench, seen, name, sooner)) {
             Some(cause) if !cause.cures.is_empty() => Some(cause),
             _ if failure(SeedKind::Plain).is_some() => of(SeedKind::Plain),
             Some(cause) if cause.kind != Kind::SlowMachine => Some(cause),
