@@ -68,7 +68,9 @@ fn the_trial_names_what_is_wrong_with_the_servers() {
     };
     assert_says(&tried(("redis:7", "redis:2")), 4, &["names the image redis:2"]);
     let form = "services:\n  form: { command: echo formed }";
-    assert_says(&tried(("services:", form)), 2, &["form-1 ended by itself", "`kind: job`"]);
+    assert_says(&tried(("services:", form)), 2, &["form-1 ends at its start", "`once = true`"]);
+    let aside = "services:\n  form: { command: 'false', x-hogwash: { kind: job } }";
+    assert_says(&tried(("services:", aside)), 2, &["the servers: form-1 ended by itself"]);
     let job = "services:\n  form: { command: echo formed, x-hogwash: { kind: job } }";
     assert_says(&tried(("services:", job)), 0, &["the adapter works"]);
 }
@@ -76,7 +78,7 @@ fn the_trial_names_what_is_wrong_with_the_servers() {
 #[test]
 fn the_keys_of_a_compose_file_choose_operations_and_laws() {
     needs_programs!();
-    let keys = "client: adapter\n  duration: 8s\n  operations: add put lock\n  expect: { linearizable: any }";
+    let keys = "client: adapter\n  duration: 8s\n  operations: add put lock\n  expect: { linearizable: held | violated }";
     let folder = edited(&[("client: adapter", keys)]);
     let offers = [("OFFERS", "get put add count insert members")];
     let hogwash = |arguments: &[&str]| hogwash(folder.path(), &offers, arguments);
@@ -100,11 +102,12 @@ fn a_broken_adapter_is_never_the_fault_of_the_system() {
 #[test]
 fn servers_that_never_connect_still_get_requests() {
     needs_programs!();
-    let third = "services:\n  third: { command: redis-server, expose: [6379] }";
+    let third = "services:\n  third: { command: redis-server --protected-mode no, expose: [6379] }";
     let folder = edited(&[
         ("services:", third),
         ("image: redis:7", "expose: [6379]"),
-        ("--replicaof primary 6379", ""),
+        ("--replicaof primary 6379", "--protected-mode no"),
+        ("command: redis-server --a", "command: redis-server --protected-mode no --a"),
     ]);
     let tried = hogwash(folder.path(), &[("OFFERS", "get put")], &["check", "--adapter", "compose.yaml"]);
     assert_says(&tried, 2, &["ok open third-1", "after writes to", "gives `null`"]);

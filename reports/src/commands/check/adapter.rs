@@ -50,8 +50,7 @@ fn longest_values(settings: &BTreeMap<String, String>) -> Option<(String, String
 fn beside_requests(report: &RunReport, has_no_answers: bool) -> Vec<Try> {
     let ended =
         report.broken().into_iter().filter(|broken| broken.invariant == invariants::processes::LAW.name);
-    let hint = "; if it is meant to end, give it `kind: job` in its `x-hogwash`";
-    let ended = ended.take(1).map(|broken| ("the servers".to_owned(), Some(broken.message + hint)));
+    let ended = ended.take(1).map(|broken| ("the servers".to_owned(), Some(broken.message)));
     let error = report.nothing_served.clone().filter(|_| report.is_error || has_no_answers);
     ended.chain(error.map(|why| ("the trial".to_owned(), Some(why)))).collect()
 }
