@@ -25,6 +25,7 @@ use crate::fuzz::{RunResult, Shard, causes};
 use crate::partitions::Cluster;
 use crate::{boot, describe, usual};
 use faults::{Faults, Kind};
+use sim::description::Workload;
 use sim::fault::{Fault, Inject};
 use sim::plan::Plan;
 use sim::rng::Stream;
@@ -227,7 +228,9 @@ impl<'a> Dense<'a> {
             open.wide.extend(limits.map(str::to_owned));
         }
         // The first power loss tests the user's own setup, which an option such as `flush` would cure.
-        open.choices.retain(|choice| number != BLACKOUTS[0] || draws::name(choice) != OPTIONS);
+        // An adapter makes all its operations unless some are drawn.
+        let narrows = if *system.description.workload == Workload::ADAPTER { OPERATIONS } else { OPTIONS };
+        open.choices.retain(|choice| number != BLACKOUTS[0] || draws::name(choice) != narrows);
         let stream = |name: &str| {
             let set = self.shard.batch_index(servers.unwrap_or(0));
             let owner = if is_late(name) { format!("dense/{number}") } else { format!("servers/{set}") };
