@@ -239,6 +239,22 @@ fn a_failed_assertion_is_named_and_shrinking_removes_commands() {
     assert_says(&hogwash(&["shrink", "latest", crate::NO_LIMIT]), 0, &["0 faults, 3 requests"]);
 }
 
+#[test]
+fn a_server_that_has_failed_starts_again_for_the_last_command() {
+    needs_programs!();
+    let folder = harness(SET_UP, &[("anytime_a", ""), ("eventually_b", "")]);
+    let compose = std::fs::read_to_string(folder.path().join("compose.yaml")).unwrap();
+    let server =
+        "sh -c 'test -e /up && exec sleep 1000; touch /up; sleep 2; exit 1', x-hogwash: { exempt: kill } }";
+    std::fs::write(folder.path().join("compose.yaml"), compose.replacen("sleep 1000 }", server, 1)).unwrap();
+    hogwash(folder.path(), &[], &["run", "compose.yaml"]);
+    assert_says(
+        &hogwash(folder.path(), &[], &["events", "latest", "--kind", "boot"]),
+        0,
+        &["server-1 boot incarnation=2"],
+    );
+}
+
 /// A harness whose server counts its starts in its answers, and whose `driver` is a program in Python with a function `ask`.
 fn counting(driver: &str) -> TempDir {
     let server = "import socket\nopen('/starts', 'a').write('x')\nown = socket.create_server(('', 80))\n\

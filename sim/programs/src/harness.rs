@@ -10,7 +10,7 @@ pub(crate) use sdk::{await_setup, hear};
 pub(crate) use templates::find as commands;
 
 use crate::{End, Program, Refusal};
-use sim::description::{Work, Workload};
+use sim::description::{KIND, Work, Workload};
 use sim::fault::{self, EXEMPTIONS};
 use sim::stack::{CannotRun, Deployment, Process, Setting, SettingKind};
 use std::cell::Cell;
@@ -125,5 +125,9 @@ pub(crate) fn note_end(deployment: &Deployment, role: &str, end: &Result<End, Re
     // It may have prepared the others, and a fault would start it again.
     if is_used(deployment) && *end == Ok(End::Exited(0)) && stays_down {
         EXEMPTIONS.into_iter().for_each(fault::exempt);
+    }
+    let is_server = deployment.program(role, KIND) != Some("client") && !deployment.runs_once(role);
+    if is_server && end.as_ref().is_ok_and(|end| *end != End::Exited(0)) {
+        composer::note_failure();
     }
 }

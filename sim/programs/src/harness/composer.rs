@@ -15,7 +15,7 @@ use sim::task::spawn;
 use sim::time::{Instant, sleep, sleep_until, timeout};
 use sim::{coverage, fault, node};
 use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::task::Poll;
 use std::time::Duration;
@@ -53,6 +53,8 @@ struct Run {
     heard_before: u64,
     /// When a container has last started again.
     restarted: Option<Instant>,
+    /// The servers that have ended with an error.
+    failed: BTreeSet<NodeIndex>,
 }
 
 thread_local! {
@@ -62,6 +64,11 @@ thread_local! {
 
 fn with<T>(work: impl FnOnce(&mut Run) -> T) -> Option<T> {
     RUN.with_borrow_mut(|run| run.as_mut().map(work))
+}
+
+/// The program of the current node, a server, has ended with an error.
+pub(super) fn note_failure() {
+    with(|run| run.failed.extend(control::current()));
 }
 
 pub(super) fn note_restart() {
@@ -201,6 +208,9 @@ async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
     while fault::are_stopping() {
         sleep(TICK).await;
     }
+    // A full disk may have ended a server that nothing restarts, and the last commands would wait for it forever.
+    let failed = with(|run| std::mem::take(&mut run.failed)).unwrap_or_default();
+    failed.into_iter().filter(|node| control::process(*node).is_none()).for_each(control::start_by_hand);
     control::end_load();
 }
 
@@ -289,6 +299,15 @@ pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
         sleep_until(restarted + RESTART).await;
     }
     let is_idle = |run: &mut Run| run.has_template && !run.has_ended && run.heard_before == sdk::evaluated();
+    // If kills have left nothing to judge, one more command runs without faults, and shows what they did.
+    let again = with(|run| {
+        let is_due = last.is_none() && run.restarted.is_some() && is_idle(run);
+        run.repeated.first().filter(|_| is_due).cloned()
+    });
+    if let Some(command) = again.flatten() {
+        sleep(RESTART).await;
+        finish(&command, within).await;
+    }
     match last {
         Some(last) if !finish(&last, within).await && !is_up(last.node) => {
             give_up(format!("the container of `{}` has ended before it", last.name));
