@@ -7,6 +7,7 @@
 //! the last one without which the law isn't violated is the decisive step. If that is a fault, it is also delayed by 1 ms, 20 ms,
 //! 200 ms and 2 s. The first delay that passes gives the nearest twin.
 
+mod crashed;
 mod interrupted;
 mod steps;
 mod suspects;
@@ -57,7 +58,7 @@ pub struct Comparison {
     pub harmful_after_ns: Option<u64>,
     /// The number of passing twins that were compared.
     pub twins: usize,
-    /// The functions with lines that a twin doesn't execute, and the one that a fault interrupts. The likeliest come first.
+    /// The functions with lines that a twin doesn't execute, the one that a fault interrupts, and those of a crash. The likeliest come first.
     pub functions: Vec<Function>,
     /// The kinds of line that its twins don't log, the earliest first.
     pub logged: Vec<Logged>,
@@ -155,6 +156,10 @@ impl Comparison {
                 self.functions.retain(|one| !is_listed(one));
                 self.functions.insert(self.functions.len().min(INTERRUPTED_AFTER), function);
             }
+        }
+        if self.invariant == invariants::processes::LAW.name {
+            let crashed = crashed::functions(plan, failing, shrunk.broken.at_ns);
+            self.functions = suspects::in_turn(crashed, std::mem::take(&mut self.functions));
         }
         self.logged = suspects::logged(plan, failing, twins);
         if self.logged.is_empty() && self.harmless_after_ns.is_some() {

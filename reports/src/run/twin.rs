@@ -48,13 +48,14 @@ pub(crate) fn details(comparison: &Comparison, is_whole: bool) -> Vec<Block> {
     let function = |one: &Function| {
         let others = match twins - one.lacking {
             _ if one.is_interrupted => ", which is writing when the fault comes".to_owned(),
+            _ if one.has_crashed => ", which is in the trace of the crash".to_owned(),
             0 => String::new(),
             count => format!(", also run by {} of {}", count, counted(*twins, "twin")),
         };
         Row::of([moment(one.at_ns), one.node.clone(), format!("{}{others}", place(one))])
     };
-    let title = match functions.iter().any(|one| one.is_interrupted) {
-        true => "suspects: code that a passing twin doesn't run, or that the fault interrupts",
+    let title = match functions.iter().any(|one| one.is_interrupted || one.has_crashed) {
+        true => "suspects: code that a passing twin doesn't run, or that is cut short",
         false => "suspects: code that a passing twin doesn't run",
     };
     blocks.extend(listed(title, "function", functions.iter().map(function).collect(), is_whole));

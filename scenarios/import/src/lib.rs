@@ -169,7 +169,7 @@ impl Project {
             Some(finder) => finder.service(container, is_wanted, &mut notes),
             None => Ok(Service::new(container, &mut notes)),
         };
-        let is_open = arguments.tests_cluster && cluster.is_none();
+        let (is_open, is_change) = (arguments.tests_cluster && cluster.is_none(), arguments.change.is_some());
         let mut services = driven::services(&containers, &mut workload, is_open, is_wanted, service)?;
         if let Some(cluster) = &mut cluster {
             kubernetes::stand_ins::choose(cluster, &mut services, arguments, &mut notes);
@@ -182,20 +182,18 @@ impl Project {
         let (tools, left_out) = select::left_out(&services, profiles, &arguments.without);
         let lacks_images = finder.as_ref().is_some_and(shipped::Finder::lacks_bases)
             || left_out.iter().any(|service| is_wanted(service) && service.broken.is_none());
-        let is_release = cluster.is_none() && arguments.change.is_some();
+        let is_release = cluster.is_none() && is_change;
         let release = is_release.then(|| repository::ReleasePhase::of(&path, &services)).flatten();
         let (mut services, absent) =
             select::select(services, profiles, arguments, release.as_ref(), &advised, &mut notes)?;
         if is_release {
             repository::add_rollout(&mut workload, &path, &services, &mut notes);
         }
-        if cluster.is_none() {
-            select::check_target(&workload, &services, &absent)?;
-        }
         cluster.iter_mut().try_for_each(|cluster| cluster.fit(&mut services, &mut notes))?;
+        cluster.is_none().then(|| select::check_target(&workload, &services, &absent)).transpose()?;
         service::check_roles(&services)?;
         let whole = files::whole(&path);
-        services.iter_mut().filter(|_| arguments.change.is_some()).for_each(change::use_update_config);
+        services.iter_mut().filter(|_| is_change).for_each(change::use_update_config);
         services.iter_mut().for_each(|service| service.prepare(&outside, &mut notes));
         notes.extend(notes::differences(&services, &system.ignored));
         services.iter().for_each(|service| service.note_env_file(&outside));
@@ -221,7 +219,7 @@ impl Project {
             applied,
             fallbacks: finder.map(shipped::Finder::fallbacks).unwrap_or_default(),
             documents: system.documents,
-            is_change: arguments.change.is_some(),
+            is_change,
             is_old: arguments.successor.is_some(),
             notes,
             missing_application,

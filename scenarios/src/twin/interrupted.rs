@@ -46,8 +46,8 @@ pub(super) fn function(
         places: calls.into_iter().map(place).collect(),
         at_ns: step.at_ns,
         node: name(plan, last.node),
-        lacking: 0,
         is_interrupted: true,
+        ..Function::default()
     })
 }
 

@@ -43,6 +43,9 @@ pub struct Function {
     /// Whether the decisive fault interrupts it. Its `places` are then its calls that lead to syncs.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_interrupted: bool,
+    /// Whether it is in the stack trace of a crash.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_crashed: bool,
 }
 
 /// A kind of log line.
@@ -152,7 +155,7 @@ fn ranked(
             at_ns: *at_ns,
             node: name(plan, *node),
             lacking: most,
-            is_interrupted: false,
+            ..Function::default()
         };
         Some((rank, function))
     };

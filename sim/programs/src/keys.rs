@@ -294,7 +294,7 @@ pub(crate) const PROGRAM: &[Setting] = &[
     duration(
         suite::LONGEST_PAUSE,
         suite::PAUSE_DEFAULT,
-        "with `runner`: the longest time for which seeds pause all its threads, as a slow machine does; 0s: never",
+        "with `runner`: the longest time for which seeds hold one or all of its threads, as a slow machine does; 0s: never",
     ),
     text("texts", "small files on its disk, such as secrets: a table of their content by path"),
     text(
