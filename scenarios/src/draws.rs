@@ -180,6 +180,13 @@ pub(crate) fn as_drawn(mut plan: Plan, stack: &dyn Stack) -> Plan {
     plan
 }
 
+/// Whether `edited` makes more operations than `plan`, since an adapter without any makes all that it offers.
+pub(crate) fn widens(plan: &Plan, edited: &Plan) -> bool {
+    let has_some =
+        |plan: &Plan| plan.settings.get("workload.operations").is_some_and(|words| !words.trim().is_empty());
+    *Workload::of(&plan.settings) == Workload::ADAPTER && has_some(plan) && !has_some(edited)
+}
+
 /// What is left to draw for a plan.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Open {

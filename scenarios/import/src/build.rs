@@ -13,7 +13,7 @@ use anyhow::{Context, Result, bail};
 use sim::history::Digest;
 use std::collections::BTreeMap;
 use std::fs;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use tools::Tools;
 
@@ -199,9 +199,9 @@ impl<'a> Build<'a> {
                     skipped.insert(script.text.clone(), shell::run(self, &root, script)?);
                     fs::write(self.folder.join(SKIPPED_FILE), serde_json::to_string(&skipped)?)?;
                 }
-                Step::Copy { from, target, .. } => files
-                    .iter()
-                    .try_for_each(|file| copies.add(number, self.copy_to(file, &root, target, from)?))?,
+                Step::Copy { from, target, is_executable, .. } => files.iter().try_for_each(|file| {
+                    copies.add(number, with_mode(self.copy_to(file, &root, target, from)?, *is_executable)?)
+                })?,
             }
             fs::write(&record, &steps)?;
         }
@@ -286,6 +286,9 @@ impl<'a> Build<'a> {
             return Ok(Vec::new());
         }
         let mut words = vec![run.words[0].clone()];
+        // The source of a symbolic link counts from the link's own folder.
+        let is_symbolic = run.words[0] == "ln" && run.words.iter().any(|word| word.starts_with("-s"));
+        let is_from_folder = !is_tool(&run.words) && !is_symbolic;
         for (number, word) in run.words.iter().enumerate().skip(1) {
             let (flag, path) =
                 word.split_once("=/").map_or(("", word.as_str()), |(flag, _)| word.split_at(flag.len() + 1));
@@ -294,7 +297,7 @@ impl<'a> Build<'a> {
                 if path.contains('*') { matching(root, &within(&run.folder, path)) } else { Vec::new() };
             if !is_script && !found.is_empty() {
                 words.extend(found.iter().map(|path| path.display().to_string()));
-            } else if !is_script && (path.starts_with('/') || (!is_tool(&run.words) && path.contains(".."))) {
+            } else if !is_script && (path.starts_with('/') || (is_from_folder && path.contains(".."))) {
                 words.push(format!(
                     "{flag}{}{}",
                     here(path).display(),
@@ -309,6 +312,14 @@ impl<'a> Build<'a> {
         fs::create_dir_all(here("."))?;
         self.tools.run(run, words, root, &here("."))
     }
+}
+
+/// `files`, which anybody may execute afterwards if each `is_executable`. A link may lead out of the build, and stays as it is.
+fn with_mode(files: Vec<PathBuf>, is_executable: bool) -> std::io::Result<Vec<PathBuf>> {
+    for file in files.iter().filter(|file| is_executable && !file.is_symlink() && file.is_file()) {
+        fs::set_permissions(file, PermissionsExt::from_mode(file.metadata()?.mode() | 0o111))?;
+    }
+    Ok(files)
 }
 
 /// The files that the steps of a stage have copied, so that a deleted source leaves the build.

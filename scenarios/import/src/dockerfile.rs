@@ -285,11 +285,11 @@ impl Scope<'_> {
             }
             Instruction::Copy(copy) => {
                 let step = self.copy("COPY", &copy.options, &copy.src, &copy.dest, &stage.folder);
-                stage.steps.extend(steps::with_mode(step, self.values(&copy.options, "chmod").pop()));
+                stage.steps.push(steps::with_mode(step, self.values(&copy.options, "chmod").pop()));
             }
             Instruction::Add(add) => {
                 let step = self.copy("ADD", &add.options, &add.src, &add.dest, &stage.folder);
-                stage.steps.extend(steps::with_mode(step, self.values(&add.options, "chmod").pop()));
+                stage.steps.push(steps::with_mode(step, self.values(&add.options, "chmod").pop()));
             }
             Instruction::Run(run) => self.run(run, stage),
             _ => {}
@@ -379,6 +379,7 @@ impl Scope<'_> {
         let is_folder = target.ends_with(['/', '.']) || patterns.len() > 1;
         let target = within(folder, &target);
         Step::Copy {
+            is_executable: false,
             from,
             patterns,
             target: if is_folder && target != "/" { format!("{target}/") } else { target },
@@ -394,7 +395,8 @@ impl Scope<'_> {
         }
         let source = options.get("source").or(options.get("src")).map_or(".", String::as_str);
         let target = within(folder, options.get("target").or(options.get("dst"))?);
-        let copy = |from| Step::Copy { from, patterns: vec![source.to_owned()], target };
+        let copy =
+            |from| Step::Copy { from, patterns: vec![source.to_owned()], target, is_executable: false };
         Some(self.source(options.get("from")).map_or_else(|| Step::Skipped(format!("--mount={mount}")), copy))
     }
 }

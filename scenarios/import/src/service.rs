@@ -344,6 +344,7 @@ impl Service {
         let recipe = self.recipe.get_or_insert_with(|| Recipe::of_image(&self.image, &context));
         recipe.identity.push_str(&adapted.build);
         let copy = |(source, target): &(PathBuf, String)| Step::Copy {
+            is_executable: false,
             from: Source::Folder(source.clone()),
             patterns: vec![".".to_owned()],
             target: target.clone(),

@@ -179,6 +179,8 @@ impl Shrinking<'_, '_> {
     /// Keeps as few `items` as still fail: tries none, then without each half, each quarter and so on.
     /// `build` returns the plan with the kept items, if possible.
     fn minimize<T: Clone>(&mut self, what: &str, items: Vec<T>, build: impl Fn(&Plan, &[T]) -> Option<Plan>) {
+        let build =
+            |plan: &Plan, kept: &[T]| build(plan, kept).filter(|smaller| !draws::widens(plan, smaller));
         let none = build(&self.plan, &[]);
         if items.is_empty() || none.is_some_and(|plan| self.take(what, vec![plan])) {
             return;

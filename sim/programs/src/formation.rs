@@ -66,7 +66,9 @@ pub(crate) async fn await_clusters(deployment: &Deployment, is_first: bool) {
 /// Why one of the clusters isn't whole now.
 pub(crate) async fn any_obstacle(deployment: &Deployment) -> Option<String> {
     for members in clusters(deployment).values() {
-        if let Some(why) = silent(deployment, members).await.or_else(|| apart(deployment, members)) {
+        // The servers behind an adapter needn't keep connections.
+        let apart = || adapter::role(deployment).is_none().then(|| apart(deployment, members)).flatten();
+        if let Some(why) = silent(deployment, members).await.or_else(apart) {
             return Some(why);
         }
     }

@@ -5,6 +5,7 @@ use crate::tests::folder;
 use crate::{Project, Selection, files};
 use std::cell::RefCell;
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 const COMPOSE: &str = "services: { app: { build: . } }";
@@ -237,5 +238,14 @@ fn a_command_of_a_harness_may_be_a_link_to_a_file_that_its_copy_makes_executable
                       RUN ln -s /bin/all /opt/antithesis/test/v1/a/anytime_b\nCMD app";
     let folder = folder(COMPOSE, &[("Dockerfile", dockerfile), ("all", "")]);
     let command = build(folder.path(), true).unwrap().project.services[0].find("anytime_b").unwrap();
-    assert_ne!(std::os::unix::fs::MetadataExt::mode(&command.metadata().unwrap()) & 0o100, 0);
+    assert_ne!(command.metadata().unwrap().mode() & 0o100, 0);
+}
+
+#[test]
+fn the_mode_of_a_copy_leaves_the_other_files_of_its_folder_alone() {
+    let dockerfile = "FROM debian\nCOPY data /app/\nCOPY --chmod=755 start /app/\nCMD app";
+    let folder = folder(COMPOSE, &[("Dockerfile", dockerfile), ("data", ""), ("start", "")]);
+    let built = build(folder.path(), true).unwrap();
+    let mode = |path| built.project.services[0].find(path).unwrap().metadata().unwrap().mode();
+    assert_eq!(["/app/data", "/app/start"].map(|path| mode(path) & 0o100 != 0), [false, true]);
 }

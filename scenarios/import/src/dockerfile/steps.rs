@@ -1,7 +1,7 @@
 //! The steps of a build that this machine can repeat: copies, and the commands of package managers and compilers. Others, such as
 //! `apt-get` and `useradd`, would change the machine itself.
 
-use super::script::{self, Script};
+use super::script::Script;
 use crate::files::name;
 use crate::variables::Variables;
 use std::path::PathBuf;
@@ -89,6 +89,7 @@ pub(crate) enum Step {
         from: Source,
         patterns: Vec<String>,
         target: String,
+        is_executable: bool,
     },
     Script(Script),
     /// Makes the folder of a `WORKDIR`.
@@ -110,19 +111,13 @@ pub(crate) struct Run {
     pub(crate) environment: Variables,
 }
 
-/// The step `copy`, and one that makes its target executable if the `mode` of its `--chmod` does.
-pub(super) fn with_mode(copy: Step, mode: Option<String>) -> Vec<Step> {
-    let is_executable = mode.is_some_and(|mode| {
-        u32::from_str_radix(&mode, 8)
-            .map_or(mode.contains('x') && !mode.contains('-'), |bits| bits & 0o111 != 0)
-    });
-    let chmod = match &copy {
-        Step::Copy { target, .. } if is_executable => {
-            script::steps(&format!("chmod -R +x {}", sim::text::quoted(target)), "/", &Variables::new())
-        }
-        _ => Vec::new(),
-    };
-    [vec![copy], chmod].concat()
+/// The step `copy` with the `mode` of its `--chmod`, of which only the right to execute matters here.
+pub(super) fn with_mode(mut copy: Step, mode: Option<String>) -> Step {
+    if let (Step::Copy { is_executable, .. }, Some(mode)) = (&mut copy, mode) {
+        *is_executable = u32::from_str_radix(&mode, 8)
+            .map_or(mode.contains('x') && !mode.contains('-'), |bits| bits & 0o111 != 0);
+    }
+    copy
 }
 
 /// Whether the command `words` installs or compiles something.

@@ -81,7 +81,9 @@ impl Recipe {
             Step::Script(script) => {
                 built.and_then(|built| built.get(&script.text)).unwrap_or(&script.skipped).clone()
             }
-            Step::Copy { from: Source::Stage(other), patterns, target } if self.is_for_browsers(*other) => {
+            Step::Copy { from: Source::Stage(other), patterns, target, .. }
+                if self.is_for_browsers(*other) =>
+            {
                 vec![format!("COPY --from={} {} {target}", self.stages[*other].name, patterns.join(" "))]
             }
             Step::Copy { .. } | Step::Folder(_) => Vec::new(),
@@ -115,7 +117,7 @@ impl Recipe {
     fn files_of(&self, index: usize, earlier: &[Vec<(PathBuf, String)>]) -> Vec<(PathBuf, String)> {
         let mut files: Vec<(PathBuf, String)> = Vec::new();
         for step in &self.stages[index].steps {
-            let Step::Copy { from, patterns, target } = step else { continue };
+            let Step::Copy { from, patterns, target, .. } = step else { continue };
             let find = |pattern: &String| match from {
                 Source::Folder(folder) => matching(folder, pattern),
                 Source::Stage(other) => {

@@ -264,7 +264,7 @@ impl Shared {
         let mut free = own.iter().filter(is_free).max_by_key(|process| process.state().is_open).cloned();
         // More would only wait for the same node.
         let is_opening = own.iter().any(|process| !process.state().is_open);
-        if free.is_none() && !is_opening && own.len() - spared < settings.pool.max(2) {
+        if free.is_none() && !is_opening && own.len() < settings.pool.max(2) + spared {
             self.spares.retain(|spare| !spare.is_over());
             free = Some(self.spares.pop().unwrap_or_else(|| self.start()));
             own.extend(free.clone());

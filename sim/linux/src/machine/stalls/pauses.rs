@@ -51,6 +51,8 @@ impl Pauses {
         let elapsed_ns = now_ns().saturating_sub(*self.begun_ns.get_or_insert_with(now_ns));
         let visit = u32::try_from(elapsed_ns / 1000).ok()?;
         let (last_us, turn) = self.last.map_or((0, 0), |(last_us, turn)| (last_us, turn + 1));
+        // Threads resume one after the other, so an early one sees a smaller time.
+        let visit = visit.max(last_us);
         let turn = Some(if visit > last_us { 0 } else { turn }).filter(|turn| *turn < TURNS_MAX)?;
         (self.last, self.turns) = (Some((visit, turn)), self.turns.saturating_add(1));
         let site = test.wrapping_add(turn);
