@@ -386,12 +386,17 @@ impl Sweep<'_> {
         true
     }
 
+    /// The run of `plan`, unless an interrupt ends it. That must not take along a failure which this run was to explain.
+    fn attempt(&self, plan: &Plan) -> Result<Option<Made>, ScenarioError> {
+        match self.work.run(plan) {
+            Err(ScenarioError::Interrupted) => Ok(None),
+            made => made.map(Some),
+        }
+    }
+
     /// Whether `plan`, which has no strike, fails. Only then it is a run of the batch.
     fn fails(&self, plan: &Plan, runs: &mut u64) -> Result<bool, ScenarioError> {
-        let made = match self.work.run(plan) {
-            Err(ScenarioError::Interrupted) => return Ok(false),
-            made => made?,
-        };
+        let Some(made) = self.attempt(plan)? else { return Ok(false) };
         if !made.result.has_failed() {
             return Ok(false);
         }
@@ -461,7 +466,7 @@ impl Sweep<'_> {
         let is_new =
             made.result.has_failed() && !known.iter().any(|known| known.explains(&made.result, &plan.faults));
         for part in strike.parts.iter().take_while(|_| is_new && !(self.is_over)()) {
-            let alone = self.work.run(&part.plan(system))?;
+            let Some(alone) = self.attempt(&part.plan(system))? else { break };
             if blame::is_same(&made.result, &alone.result) {
                 return Ok((part, alone));
             }
@@ -502,7 +507,7 @@ impl Sweep<'_> {
             fewer.faults.retain(|fault| !names.contains(&fault.name));
             let is_smaller = (first + 1..plan.faults.len()).contains(&fewer.faults.len());
             if is_smaller && result.has_failed() && !(self.is_over)() {
-                let made = self.work.run(&fewer)?;
+                let Some(made) = self.attempt(&fewer)? else { break };
                 if blame::is_same(&result, &made.result) {
                     family = blame::family(strike.family, &fewer.faults[first..]);
                     (plan, result, faults, logged) = (fewer, made.result, made.faults, made.logged);

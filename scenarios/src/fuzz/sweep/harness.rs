@@ -60,7 +60,8 @@ impl Sweep<'_> {
             if milder == harsher || (self.is_over)() {
                 continue;
             }
-            if !blame::is_same(result, &self.work.run(milder)?.result) {
+            let Some(made) = self.attempt(milder)? else { break };
+            if !blame::is_same(result, &made.result) {
                 return Ok(Some(needed.to_owned()));
             }
             words = Some(needless.to_owned());
