@@ -214,14 +214,14 @@ fn a_program_without_symbols_gets_addresses_and_the_reason() {
 fn a_late_power_loss_that_needs_only_a_kill_becomes_an_early_kill() {
     let scenario = r#"
 name = "forgets"
-duration = "42s"
+duration = "26s"
 nodes.redis = { run = "redis-server --protected-mode no --appendonly no", ready = 6379 }
 workload = { client = "redis", rate = "1/s", clients = 1, reads = 0 }
-fault = [{ at = "41s", for = "100ms", inject.power-loss = { role = "redis" } }]
+fault = [{ at = "25s", for = "100ms", inject.power-loss = { role = "redis" } }]
 "#;
     let Some(folder) = Folder::with(&[("forgets.toml", scenario)], "redis-server --version") else { return };
     let said =
-        folder.expect("$H shrink forgets.toml", 0, &["1 fault, 1 request", "redis-1 is killed from 11s"]);
+        folder.expect("$H shrink forgets.toml", 0, &["1 fault, 1 request", "redis-1 is killed from 7s"]);
     assert!(!said.contains("the load changes"), "{said}");
 }
 

@@ -2,7 +2,6 @@
 //!
 //! The load rises by as much as such a time shrinks. So the same requests come in the same order, between the same faults.
 
-use super::passes::{operations, with_operations};
 use sim::plan::{Plan, Step};
 
 const MILLISECOND: u64 = 1_000_000;
@@ -37,7 +36,7 @@ pub(super) fn hurried(plan: &Plan) -> Option<Plan> {
     let moved = |at_ns: u64| {
         at_ns - quiet.iter().filter(|[_, to_ns]| *to_ns <= at_ns).copied().map(saved_ns).sum::<u64>()
     };
-    let mut short = Plan { duration_ns: moved(plan.duration_ns), ..with_operations(plan, &operations(plan)) };
+    let mut short = Plan { duration_ns: moved(plan.duration_ns), ..plan.clone() };
     let has_even_load = plan.is_programs() && plan.workload.clients > 0 && plan.workload.steps.is_empty();
     if !has_even_load || 3 * short.duration_ns > 2 * plan.duration_ns {
         return None;

@@ -145,8 +145,7 @@ pub(super) fn round(
     shrinking.replicas();
     // Few requests, little time and few nodes make every later run a fast one, so they come first.
     shrinking.guess_operations(&broken.ids);
-    let is_hurried =
-        is_of_servers && shrinking.take("quiet times", hurried(&shrinking.plan).into_iter().collect());
+    let is_hurried = is_of_servers && shrinking.quiet_times();
     shrinking.draws();
     shrinking.length();
     shrinking.faults();
@@ -266,6 +265,12 @@ impl Shrinking<'_, '_> {
     fn faults(&mut self) {
         let all = self.plan.faults.clone();
         self.minimize("faults", all, |plan, kept| Some(Plan { faults: kept.to_vec(), ..plan.clone() }));
+    }
+
+    /// Returns whether they pass faster now. The plan then lists its requests, so that nobody takes its load for a cause.
+    fn quiet_times(&mut self) -> bool {
+        let short = hurried(&self.plan).map(|short| with_operations(&short, &operations(&self.plan)));
+        self.take("quiet times", short.into_iter().collect())
     }
 
     fn steps(&mut self) {
