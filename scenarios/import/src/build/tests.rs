@@ -243,7 +243,7 @@ fn a_command_of_a_harness_may_be_a_link_to_a_file_that_its_copy_makes_executable
 
 #[test]
 fn the_mode_of_a_copy_leaves_the_other_files_of_its_folder_alone() {
-    let dockerfile = "FROM debian\nCOPY data /app/\nCOPY --chmod=755 start /app/\nCMD app";
+    let dockerfile = "FROM debian\nCOPY data /app/\nCOPY --chmod=755 start /app/\nRUN touch /built\nCMD app";
     let folder = folder(COMPOSE, &[("Dockerfile", dockerfile), ("data", ""), ("start", "")]);
     let built = build(folder.path(), true).unwrap();
     let mode = |path| built.project.services[0].find(path).unwrap().metadata().unwrap().mode();

@@ -37,7 +37,9 @@ pub(super) fn steps_with_scripts(
     variables: &Variables,
     read: &dyn Fn(&str) -> Option<String>,
 ) -> Vec<Step> {
-    let (text, folder) = (text.to_owned(), folder.to_owned());
+    // The shell starts no program whose name comes from a substitution, and Go's images always have this folder.
+    let text = text.replace("$(go env GOPATH)", "/go").replace("`go env GOPATH`", "/go");
+    let folder = folder.to_owned();
     let mut script = Script { text: text.clone(), folder, variables: variables.clone(), ..Script::default() };
     script.preview(&text, Some(read));
     if script.commands.is_empty() && script.writes.is_empty() {
@@ -78,8 +80,7 @@ impl Script {
 
     /// The words of `command` from its program on, with the variables that the Dockerfile has set.
     fn words(&self, command: &str) -> Vec<String> {
-        let command = command.replace("$(go env GOPATH)", "/go").replace("`go env GOPATH`", "/go");
-        let text = interpolated(&command, &self.variables).unwrap_or(command);
+        let text = interpolated(command, &self.variables).unwrap_or_else(|_| command.to_owned());
         let text = text.trim_start_matches('(');
         let text = if text.contains('(') { text } else { text.trim_end_matches(')') };
         let words =
