@@ -55,6 +55,7 @@ pub(super) fn hurried(plan: &Plan) -> Option<Plan> {
 mod tests {
     use super::*;
     use crate::shrink::requests;
+    use sim::plan::{DiskPlan, NetworkPlan};
 
     const PLAN: &str = r#"
 version = 1
@@ -64,7 +65,7 @@ seed = 3
 duration = "60s"
 drain = "1min"
 workload = { clients = 2, rate-per-s = 5.0 }
-node = [{ name = "a-1", role = "a", cores = 1, memory-bytes = 1000000, domains = {} }]
+node = []
 fault = [
     { name = "one", start = "20.001s", end = "21s", inject.crash = { nodes = ["a-1"] } },
     { name = "two", start = "47.35s", end = "48s", inject.pause = { nodes = ["a-1"] } },
@@ -73,7 +74,10 @@ fault = [
 
     #[test]
     fn the_same_requests_come_before_and_during_each_fault() {
-        let plan: Plan = toml::from_str(PLAN).unwrap();
+        let mut table: toml::Table = PLAN.parse().unwrap();
+        table.insert("network".to_owned(), toml::Value::try_from(NetworkPlan::default()).unwrap());
+        table.insert("disk".to_owned(), toml::Value::try_from(DiskPlan::default()).unwrap());
+        let plan: Plan = toml::from_str(&table.to_string()).unwrap();
         let short = hurried(&plan).unwrap();
         assert!(2 * short.duration_ns < plan.duration_ns, "{}", short.duration_ns);
         let before_each = |plan: &Plan| {
