@@ -159,7 +159,7 @@ impl Comparison {
         }
         if self.invariant == invariants::processes::LAW.name {
             let crashed = crashed::functions(plan, failing, shrunk.broken.at_ns);
-            self.functions = suspects::in_turn(crashed, std::mem::take(&mut self.functions));
+            self.functions = suspects::in_turn(std::mem::take(&mut self.functions), crashed);
         }
         self.logged = suspects::logged(plan, failing, twins);
         if self.logged.is_empty() && self.harmless_after_ns.is_some() {

@@ -7,7 +7,8 @@ use sim::history::{Down, Fact};
 use sim::plan::Plan;
 use std::collections::BTreeMap;
 
-const FUNCTIONS_MOST: usize = 3;
+/// A crash may be far from its cause, so more would crowd out the other suspects.
+const FUNCTIONS_MOST: usize = 2;
 /// A trace that was printed longer than this before the end is about something else.
 const LAST_NS: u64 = 1_000_000_000;
 
