@@ -66,12 +66,15 @@ impl<'a> Lines<'a> {
     }
 
     fn is_enough(&self, result: &RunResult) -> bool {
-        // A harness that drives may have only `unreachable` assertions.
-        let is_driven = |run: &RunSummary| run.marks.contains_key(sim::description::Workload::DRIVER_RUNS);
-        let is_idle =
-            |run: &RunSummary| run.shows_nothing().is_some() && run.faults.is_empty() && !is_driven(run);
-        let is_idle = matches!(result, RunResult::Ended(run) if is_idle(run));
-        result.has_failed() && (self.fails_fast || is_idle)
+        match result {
+            // A harness that drives may have only `unreachable` assertions.
+            RunResult::Ended(run) if run.shows_nothing().is_some() => {
+                !run.marks.contains_key(sim::description::Workload::DRIVER_RUNS)
+                    && result.has_failed()
+                    && (self.fails_fast || run.faults.is_empty())
+            }
+            _ => result.has_failed() && self.fails_fast,
+        }
     }
 
     /// Notes what a run of this thread broke unexpectedly.
