@@ -278,7 +278,7 @@ fn a_sweep_goes_on_without_an_evaluated_assertion_and_names_the_need_of_a_kill()
     let fail = assertion("always", "one start", true, false);
     let folder = counting(&format!("while len(ask()) < 2: time.sleep(0.2)\nos.system({fail:?})"));
     let sweep =
-        hogwash(folder.path(), &[], &["fuzz", "compose.yaml", "--sweep", "--jobs", "1", "--fail-fast"]);
+        hogwash(folder.path(), &[], &["fuzz", "compose.yaml", "--sweep", "--jobs", "1", "--time-limit=1min"]);
     assert_says(&sweep, 1, &["the assertion `one start` fails", "it seems to need a kill"]);
 }
 

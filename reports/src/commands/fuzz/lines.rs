@@ -66,15 +66,9 @@ impl<'a> Lines<'a> {
     }
 
     fn is_enough(&self, result: &RunResult) -> bool {
-        match result {
-            // A harness that drives may have only `unreachable` assertions.
-            RunResult::Ended(run) if run.shows_nothing().is_some() => {
-                !run.marks.contains_key(sim::description::Workload::DRIVER_RUNS)
-                    && result.has_failed()
-                    && (self.fails_fast || run.faults.is_empty())
-            }
-            _ => result.has_failed() && self.fails_fast,
-        }
+        let is_idle =
+            matches!(result, RunResult::Ended(run) if run.shows_nothing().is_some() && run.faults.is_empty());
+        result.has_failed() && (self.fails_fast || is_idle)
     }
 
     /// Notes what a run of this thread broke unexpectedly.
