@@ -21,6 +21,8 @@ const REPORTED_MOST: usize = 30;
 const SAME_WORDS: usize = 8;
 /// The most characters of a line that are kept.
 const LINE_MOST: usize = 300;
+/// A peer logs the end of the same activity within this time.
+const ECHO_NS: u64 = 1_000_000_000;
 
 /// How often servers did something.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -154,17 +156,41 @@ struct Watched {
     /// The nodes of its product, and those that are at it.
     nodes: BTreeSet<NodeIndex>,
     busy: BTreeSet<NodeIndex>,
+    /// The recent ends that no peer has logged yet: their times, nodes and patterns.
+    unechoed: Vec<(u64, NodeIndex, String)>,
     occurred: Occurred,
 }
 
+/// What the messages that say the same as `text` have in common.
+fn pattern(text: &str) -> String {
+    let plain = words(text).filter(|word| !word.contains(char::is_numeric));
+    Vec::from_iter(plain.take(SAME_WORDS)).join(" ")
+}
+
 impl Watched {
+    /// Whether `line` of `event` only repeats an end that another node has just logged.
+    fn is_echo(&mut self, event: &Event, line: &str) -> bool {
+        if !self.activity.is_echoed {
+            return false;
+        }
+        let own = pattern(&message(&without_colours(line)));
+        self.unechoed.retain(|(at_ns, ..)| event.at_ns <= at_ns + ECHO_NS);
+        let first = self.unechoed.iter().position(|(_, node, other)| *node != event.node && *other == own);
+        match first {
+            Some(index) => drop(self.unechoed.remove(index)),
+            None => self.unechoed.push((event.at_ns, event.node, own)),
+        }
+        first.is_some()
+    }
+
     fn observe(&mut self, event: &Event) {
         match &event.fact {
             Fact::Note { text } if self.nodes.contains(&event.node) => match self.activity.phase(text) {
                 Some(Phase::Begins) => drop(self.busy.insert(event.node)),
                 Some(phase) => {
                     self.busy.remove(&event.node);
-                    self.occurred.times += u64::from(phase == Phase::Done);
+                    let is_new = phase == Phase::Done && !self.is_echo(event, text);
+                    self.occurred.times += u64::from(is_new);
                 }
                 None => {}
             },
@@ -197,6 +223,7 @@ impl LogsObserver {
                 activity,
                 nodes: nodes.clone(),
                 busy: BTreeSet::new(),
+                unechoed: Vec::new(),
                 occurred: Occurred {
                     product: name.to_owned(),
                     activity: activity.name.to_owned(),
@@ -215,9 +242,8 @@ impl LogsObserver {
         let occurred = |one: &Watched| Occurred { runs: one.occurred.times.min(1), ..one.occurred.clone() };
         let lines = lines.ranked(&plan.nodes, |_, _| true).into_iter().map(|one| {
             let text = message(&without_colours(&one.line));
-            let plain = words(&text).filter(|word| !word.contains(char::is_numeric));
             Line {
-                pattern: Vec::from_iter(plain.take(SAME_WORDS)).join(" "),
+                pattern: pattern(&text),
                 text: text.chars().take(LINE_MOST).collect(),
                 is_error: one.severity == Severity::Error,
                 role: one.role,
@@ -262,14 +288,64 @@ mod tests {
         Run { scenario: "x".to_owned(), variant: None, seed, guided: false, strike: None }
     }
 
+    /// An observer of `activity` on the nodes 0 and 1.
+    fn watch(activity: &'static Activity) -> Watched {
+        let (product, name) = (String::new(), activity.name.to_owned());
+        let occurred = Occurred { product, activity: name, times: 0, runs: 0, faults_inside: Some(0) };
+        let nodes = [0, 1].map(NodeIndex).into();
+        Watched { activity, nodes, busy: BTreeSet::new(), unechoed: Vec::new(), occurred }
+    }
+
+    /// How often these `lines` of nodes show an activity, and whether a node is still at it.
+    fn counted(product: &str, name: &str, lines: &[(NodeIndex, &str)]) -> (u64, bool) {
+        let activities = products::all().find(|one| one.name() == product).unwrap().activities;
+        let mut watched = watch(activities.iter().find(|one| one.name == name).unwrap());
+        for &(node, text) in lines {
+            watched.observe(&Event { at_ns: 0, node, fact: Fact::Note { text: text.to_owned() } });
+        }
+        (watched.occurred.times, !watched.busy.is_empty())
+    }
+
+    #[test]
+    fn a_catch_up_that_both_sides_log_counts_once() {
+        let catch_ups = |lines: &[(NodeIndex, &str)]| counted("nats", "catch-ups by snapshot", lines).0;
+        let [leader, follower] = [0, 1].map(NodeIndex);
+        let done = "[7] 2026/01/01 00:00:11.973699 [INF] Catchup for stream '$G > a' complete (took 0s)";
+        assert_eq!(catch_ups(&[(leader, done), (follower, done)]), 1);
+        assert_eq!(catch_ups(&[(leader, done), (leader, done)]), 2);
+        assert_eq!(catch_ups(&[(leader, done), (follower, &done.replace("> a", "> b"))]), 2);
+    }
+
+    #[test]
+    fn the_lines_of_products_end_their_activities() {
+        for (product, name, lines, times) in [
+            ("nats", "snapshots of the metadata", "Metalayer blocking snapshot took 0.001s", 1),
+            ("redis", "snapshots", "Saving the final RDB snapshot before exiting.|DB saved on disk", 1),
+            (
+                "redis",
+                "snapshots",
+                "Background saving started|DB saved on disk|Background saving terminated with success",
+                1,
+            ),
+            ("redis", "truncations", "Successfully truncated AOF appendonly.aof.6.incr.aof", 1),
+            (
+                "redis",
+                "elections",
+                "Starting a failover election for epoch 5.|Clear FAIL state for node 7",
+                0,
+            ),
+            ("zookeeper", "snapshots", "Snapshotting: 0x0 to snapshot.0|Snapshot loaded in 0 ms", 0),
+        ] {
+            let all = Vec::from_iter(lines.split('|').map(|line| (NodeIndex(0), line)));
+            assert_eq!(counted(product, name, &all), (times, false), "{lines}");
+        }
+    }
+
     #[test]
     fn only_a_fault_on_a_node_that_is_at_an_activity_falls_inside_it() {
         let mut all = products::all().flat_map(|product| product.activities);
         let activity = all.find(|one| !one.left.is_empty()).unwrap();
-        let (product, name) = (String::new(), activity.name.to_owned());
-        let occurred = Occurred { product, activity: name, times: 0, runs: 0, faults_inside: Some(0) };
-        let mut watched =
-            Watched { activity, nodes: [0, 1].map(NodeIndex).into(), busy: BTreeSet::new(), occurred };
+        let mut watched = watch(activity);
         let line = |texts: &[&str]| Fact::Note { text: format!("INFO {} 7", texts[0]) };
         let fault = |node| Fact::FaultStart { fault: 0, nodes: vec![NodeIndex(node)] };
         let (begins, done, left) = (|| line(activity.begins), || line(activity.done), line(activity.left));

@@ -8,10 +8,12 @@ pub struct Activity {
     pub name: &'static str,
     /// A node begins it. Without such a line, nothing can fall inside it.
     pub begins: &'static [&'static str],
-    /// It is done. One node logs one such line each time.
+    /// It is done. One node logs one such line each time, unless it is echoed.
     pub done: &'static [&'static str],
     /// A node that has begun it takes no further part.
     pub left: &'static [&'static str],
+    /// Whether its peer may log the same line when it is done.
+    pub is_echoed: bool,
 }
 
 /// What a line says of an [`Activity`].
@@ -29,7 +31,7 @@ pub enum Phase {
 impl Activity {
     /// One of which the log has only the end.
     pub(super) const fn new(name: &'static str, done: &'static [&'static str]) -> Self {
-        Self { name, begins: &[], done, left: &[] }
+        Self { name, begins: &[], done, left: &[], is_echoed: false }
     }
 
     pub(super) const fn after(self, begins: &'static [&'static str]) -> Self {
@@ -38,6 +40,10 @@ impl Activity {
 
     pub(super) const fn unless(self, left: &'static [&'static str]) -> Self {
         Self { left, ..self }
+    }
+
+    pub(super) const fn echoed(self) -> Self {
+        Self { is_echoed: true, ..self }
     }
 
     /// What `line` says of it.

@@ -15,7 +15,11 @@ pub const ROW: Product = Product {
                 "new consumer leader for",
             ],
         ),
-        Activity::new("catch-ups by snapshot", &["' complete"]),
+        Activity::new(
+            "snapshots of the metadata",
+            &["Metalayer blocking snapshot took", "Metalayer async snapshot took"],
+        ),
+        Activity::new("catch-ups by snapshot", &["' complete"]).echoed(),
         Activity::new("truncations", &["Truncating and repairing WAL", "Resetting WAL state"]),
         Activity::new("resets of a stream", &["Resetting stream cluster state"]),
     ],

@@ -9,17 +9,21 @@ pub const ROW: Product = Product {
     activities: &[
         Activity::new("elections", &["Failover election won"])
             .after(&["Starting a failover election"])
-            .unless(&["Failover attempt expired"]),
-        Activity::new("snapshots", &["Background saving terminated with success"])
-            .after(&["Background saving started"])
-            .unless(&["Background saving error", "Background saving terminated by"]),
+            .unless(&["Failover attempt expired", "Clear FAIL state", "Start of election delayed"]),
+        Activity::new("snapshots", &["DB saved on disk"])
+            .after(&["Background saving started", "Saving the final RDB snapshot"])
+            .unless(&[
+                "Background saving error",
+                "Background saving terminated",
+                "Error trying to save the DB",
+            ]),
         Activity::new("rewrites of the log", &["Background AOF rewrite finished successfully"])
             .after(&["append only file rewriting started"])
             .unless(&["AOF rewrite terminated with error", "AOF rewrite terminated by"]),
         Activity::new("catch-ups by snapshot", &["REPLICA sync: Finished with success"])
             .after(&["Full resync from"])
             .unless(&["REPLICA sync started"]),
-        Activity::new("truncations", &["Truncating the AOF"]),
+        Activity::new("truncations", &["Truncating the AOF", "Successfully truncated AOF"]),
     ],
     ..Product::store(
         &["redis", "redismod", "redis-stack", "redis-stack-server", "valkey"],

@@ -13,7 +13,10 @@ pub const ROW: Product = Product {
         Activity::new("elections", &["LEADING - LEADER ELECTION TOOK"])
             .after(&["New election. My id"])
             .unless(&["FOLLOWING - LEADER ELECTION TOOK"]),
-        Activity::new("snapshots", &["Snapshot taken in"]).after(&["Snapshotting: 0x"]),
+        // The first start stores an empty tree, and only logs that it has loaded that.
+        Activity::new("snapshots", &["Snapshot taken in"])
+            .after(&["Snapshotting: 0x"])
+            .unless(&["Snapshot loaded in"]),
         Activity::new("catch-ups by snapshot", &["Getting a snapshot from leader"]),
         Activity::new("truncations", &["Truncating log to get in sync"]),
     ],
