@@ -42,6 +42,8 @@ thread_local! {
 pub(super) struct Connection {
     session: Session,
     endpoint: Endpoint,
+    /// The servers to which its session may move.
+    targets: Vec<Endpoint>,
     value_bytes: usize,
     keys: u64,
 }
@@ -52,6 +54,7 @@ impl Speak for Connection {
         Ok(Self {
             session,
             endpoint: endpoint.clone(),
+            targets: settings.targets.clone(),
             value_bytes: settings.value_bytes,
             keys: settings.keys,
         })

@@ -1,13 +1,15 @@
 //! What clients and operators of ZooKeeper do beside plain reads and writes. They use keys of their own.
 
-use super::Connection;
 use super::session::{Change, Session};
+use super::{Connection, SESSION_TIMEOUT_MS};
 use crate::mix::{self, operations};
 use crate::{Trouble, revisions, value};
 use sim::history::Fact;
 use sim::node::record;
 use sim::rng::Stream;
-use sim::time::Instant;
+use sim::time::{Instant, sleep, timeout};
+use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 operations! {
@@ -30,8 +32,20 @@ const KEYS_MOST: u64 = 8;
 const SHORT_SESSION_MS: i32 = 4_000;
 /// The number of an observer that never starts, and its ports.
 const OBSERVER: (&str, &str) = ("250", "2998:2999");
+/// Each server has one session that watches a key for this long, so that every fault meets one.
+const LONG: Duration = Duration::from_secs(15);
+const PAUSE: Duration = Duration::from_millis(500);
+
+thread_local! {
+    /// The servers at which the current ones have begun. Each world has its own thread.
+    static WATCHED: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) };
+}
 
 impl Connection {
+    fn with_session(&self, session: Session) -> Self {
+        Self { session, endpoint: self.endpoint.clone(), targets: self.targets.clone(), ..*self }
+    }
+
     fn any_key(&self, prefix: &str, rng: &mut Stream) -> String {
         format!("{prefix}{}", rng.below(0..self.keys.min(KEYS_MOST)))
     }
@@ -80,13 +94,13 @@ impl Connection {
         // Half of its time allows for clocks that differ.
         let lasts = (length / 2).saturating_sub(begun.elapsed());
         record(Fact::Lease { lease, lasts_ns: u64::try_from(lasts.as_nanos()).unwrap_or(0) });
-        let mut owner = Self { session, endpoint: self.endpoint.clone(), ..*self };
+        let mut owner = self.with_session(session);
         let (key, value) = (&format!("e{id}"), &value::of(id, self.value_bytes));
         if !revisions::expect_expiry(key, lease, length) {
             mix::skip("the expiry of sessions", &format!("ZooKeeper grants none below {length:?}"));
         }
         owner.commit(id, &[Change::Create { key, value, is_ephemeral: true }], lease).await?;
-        sim::time::sleep(rng.duration(Duration::ZERO..mix::WAITS_AT_MOST / 2)).await;
+        sleep(rng.duration(Duration::ZERO..mix::WAITS_AT_MOST / 2)).await;
         self.view(key, false).await?;
         if rng.chance(0.7) {
             let closing = mix::next_id();
@@ -117,10 +131,44 @@ impl Connection {
     async fn watch(&mut self, rng: &mut Stream) -> Result<(), Trouble> {
         let prefix = mix::one_of(rng, &["x", "c", "k"]);
         let key = self.any_key(prefix, rng);
+        if WATCHED.with_borrow(|servers| !servers.contains(&self.endpoint.node)) {
+            let session = Session::open(&self.endpoint, SESSION_TIMEOUT_MS).await?;
+            sim::task::spawn(self.with_session(session).keep_watching(key.clone()));
+        }
         if self.view(&key, true).await?.1.is_some() {
-            sim::time::sleep(rng.duration(Duration::ZERO..mix::WAITS_AT_MOST / 2)).await;
+            sleep(rng.duration(Duration::ZERO..mix::WAITS_AT_MOST / 2)).await;
             self.view(&key, false).await?;
         }
         Ok(())
+    }
+
+    /// Watches `key` again and again in one session, which outlasts its connections. Its reads keep it alive.
+    async fn keep_watching(mut self, key: String) {
+        let (first, begun) = (self.endpoint.node.clone(), Instant::now());
+        if !WATCHED.with_borrow_mut(|servers| servers.insert(first.clone())) {
+            return;
+        }
+        loop {
+            let is_answered = matches!(timeout(mix::WAITS_AT_MOST, self.view(&key, true)).await, Ok(Ok(_)));
+            let goes_on = if is_answered { begun.elapsed() < LONG } else { self.move_on().await };
+            if !goes_on {
+                break;
+            }
+            sleep(PAUSE).await;
+        }
+        WATCHED.with_borrow_mut(|servers| servers.remove(&first));
+    }
+
+    /// Tries one server after the other until one takes the session. Returns `false` if it has expired.
+    async fn move_on(&mut self) -> bool {
+        loop {
+            let next =
+                self.targets.iter().position(|target| *target == self.endpoint).map_or(0, |own| own + 1);
+            self.endpoint = self.targets[next % self.targets.len()].clone();
+            if let Ok(Ok(is_alive)) = timeout(mix::WAITS_AT_MOST, self.session.resume(&self.endpoint)).await {
+                return is_alive;
+            }
+            sleep(PAUSE).await;
+        }
     }
 }

@@ -20,6 +20,7 @@ const GET_CHILDREN: i32 = 8;
 const SYNC: i32 = 9;
 const MULTI: i32 = 14;
 const RECONFIG: i32 = 16;
+const SET_WATCHES: i32 = 101;
 const SASL: i32 = 102;
 const CLOSE: i32 = -11;
 
@@ -125,6 +126,7 @@ struct Reply {
 pub(super) struct Session {
     pub(super) wire: Wire,
     pub(super) id: u64,
+    password: Vec<u8>,
     /// The timeout that the server has granted.
     pub(super) timeout: Duration,
     /// The latest transaction that a reply has named.
@@ -173,15 +175,43 @@ fn error_of_multi(results: &mut Reader) -> io::Result<Option<i32>> {
 
 impl Session {
     pub(super) async fn open(endpoint: &Endpoint, timeout_ms: i32) -> Result<Self, Trouble> {
+        let hello = Writer::default().i64(0).i32(timeout_ms).i64(0).block(&[0; 16]);
+        let mut session = Self::greet(endpoint, hello).await?;
+        session.log_in().await?;
+        Ok(session)
+    }
+
+    /// Moves it to a new connection, with its watches. Returns `false` if it has expired.
+    pub(super) async fn resume(&mut self, endpoint: &Endpoint) -> Result<bool, Trouble> {
+        let (seen, timeout_ms) =
+            (self.seen.cast_signed(), i32::try_from(self.timeout.as_millis()).unwrap_or(i32::MAX));
+        let hello =
+            Writer::default().i64(seen).i32(timeout_ms).i64(self.id.cast_signed()).block(&self.password);
+        let Self { wire, id, replica, .. } = Self::greet(endpoint, hello).await?;
+        if id != self.id {
+            return Ok(false);
+        }
+        (self.wire, self.replica) = (wire, replica);
+        self.log_in().await?;
+        let paths = Vec::from_iter(
+            self.watches.iter().filter(|(_, watch)| watch.due.is_some()).map(|(key, _)| path(key).0),
+        );
+        // The other two lists are for missing nodes and for children.
+        let body = Writer::default().i64(seen).count(paths.len()).bytes(&paths.concat()).count(0).count(0);
+        self.ask((SET_WATCHES, body)).await.map(|_| true)
+    }
+
+    /// Connects. `hello` has the last transaction that the client has seen, and its session's timeout, ID and password.
+    async fn greet(endpoint: &Endpoint, hello: Writer) -> Result<Self, Trouble> {
         let greet = async {
             let mut wire = Wire::connect(endpoint).await?;
-            wire.send(Writer::default().i32(0).i64(0).i32(timeout_ms).i64(0).block(&[0; 16]).i8(0).frame())
-                .await?;
+            wire.send(Writer::default().i32(0).bytes(&hello.0).i8(0).frame()).await?;
             let mut answer = Reader::frame(&mut wire).await?;
             let (_protocol, timeout_ms, id) = (answer.i32()?, answer.count()?, answer.i64()?.cast_unsigned());
             Ok(Self {
                 wire,
                 id,
+                password: answer.block()?.to_vec(),
                 timeout: Duration::from_millis(timeout_ms as u64),
                 seen: 0,
                 replica: endpoint.node.clone(),
@@ -189,15 +219,13 @@ impl Session {
                 requests: 0,
             })
         };
-        let mut session = greet.await.map_err(|error: io::Error| match error.kind() {
+        greet.await.map_err(|error: io::Error| match error.kind() {
             ErrorKind::Unsupported => Trouble::refused(501, error),
             ErrorKind::UnexpectedEof => {
                 Trouble::unavailable(format!("{} grants no session, as without a quorum", endpoint.node))
             }
             _ => Trouble::unavailable(error),
-        })?;
-        session.log_in().await?;
-        Ok(session)
+        })
     }
 
     /// Logs in by SASL, if the clients have a mechanism. Without Kerberos, ZooKeeper has only DIGEST-MD5.

@@ -19,7 +19,12 @@ pub(crate) const PRODUCT: Product = Product {
     ],
     serve: |process, breach| Box::pin(serve(breach, process.node.name == "server-3")),
     // Sessions and watches are rare operations.
-    adapt: |plan, _| plan.workload.rate_per_s = 100.0,
+    adapt: |plan, breach| {
+        plan.workload.rate_per_s = 100.0;
+        if breach == "moved-session-loses-watches" {
+            store::add_faults(plan);
+        }
+    },
     breaches: &[
         ("second-create-wins", "a condition is ignored"),
         ("set-ignores-version", "a condition is ignored"),
@@ -35,6 +40,7 @@ pub(crate) const PRODUCT: Product = Product {
         ("one-replica-keeps-expired-nodes", "a key outlives its lease"),
         ("session-never-expires", "a lease never ends"),
         ("watch-never-fires", "a watch reports progress too early"),
+        ("moved-session-loses-watches", "a watch reports progress too early"),
         ("watch-fires-twice", "a watch repeats a change"),
         ("watch-names-another-node", "a watch gets another key"),
         ("watch-fires-at-once", "a watch invents a change"),
@@ -47,6 +53,7 @@ const GET_DATA: i32 = 4;
 const SET_DATA: i32 = 5;
 const GET_CHILDREN: i32 = 8;
 const MULTI: i32 = 14;
+const SET_WATCHES: i32 = 101;
 const CLOSE: i32 = -11;
 
 const NO_NODE: i32 = -101;
@@ -105,7 +112,8 @@ async fn serve(breach: &'static str, is_third: bool) {
 }
 
 async fn converse(mut stream: TcpStream, breach: &'static str, is_third: bool) -> io::Result<()> {
-    let asked_ms = frame(&mut stream).await?.slice(12..).get_u32();
+    let mut hello = frame(&mut stream).await?.slice(12..);
+    let (asked_ms, resumed) = (hello.get_u32(), hello.get_u64());
     let timeout = Duration::from_millis(asked_ms.into());
     let timeout = match breach {
         "session-never-expires" => timeout * 1_000,
@@ -113,11 +121,18 @@ async fn converse(mut stream: TcpStream, breach: &'static str, is_third: bool) -
         _ => timeout,
     };
     let id = store::with(|store| {
+        if resumed != 0 {
+            return if store.leases.contains_key(&resumed) { resumed } else { 0 };
+        }
         store.revision += 1;
         store.leases.insert(store.revision, store.now + timeout);
         store.revision
     });
-    stream.write_all(&block(&[&[0; 4][..], &asked_ms.to_be_bytes(), &id.to_be_bytes()].concat())).await?;
+    stream
+        .write_all(&block(
+            &[&[0; 4][..], &asked_ms.to_be_bytes(), &id.to_be_bytes(), &block(&[0; 16])].concat(),
+        ))
+        .await?;
     let mut session = Session { breach, is_third, id, timeout, watches: BTreeMap::new() };
     loop {
         let mut body = frame(&mut stream).await?;
@@ -159,6 +174,11 @@ impl Session {
                     0 => (0, CREATE.to_be_bytes().to_vec()),
                     error => (0, [result(0), result(error)].concat()),
                 }
+            }
+            SET_WATCHES if self.breach != "moved-session-loses-watches" => {
+                let (after, count) = (body.get_u64(), body.get_u32());
+                self.watches.extend((0..count).map(|_| (text(body), after)));
+                (0, Vec::new())
             }
             CLOSE if self.breach == "close-keeps-nodes" => {
                 (store.leases.remove(&self.id).map_or(-112, |_| 0), Vec::new())
