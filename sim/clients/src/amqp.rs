@@ -1,6 +1,9 @@
 //! AMQP 0-9-1 with RabbitMQ's publisher confirms, on one channel: <https://www.rabbitmq.com/amqp-0-9-1-reference>.
 
+mod stream;
+
 use super::messages::{self, Place};
+use super::mix::Repertoire;
 use super::settings::{Endpoint, Login, Settings, Storage};
 use super::wire::{Wire, strange};
 use super::{About, Broker, Delivery, QUEUE, Trouble};
@@ -8,6 +11,7 @@ use sim::history::Id;
 
 pub(super) const ABOUT: About = About {
     settings: &[super::settings::STORAGE],
+    repertoire: &Repertoire { operations: stream::OPERATIONS, ..Repertoire::PLAIN },
     choices: super::mix::of_messages,
     read_replicas: Some(|_| {
         let why = "AMQP has no request that reads one replica of a queue";
@@ -18,8 +22,6 @@ pub(super) const ABOUT: About = About {
     }),
     ..About::plain("amqp", 5672)
 };
-
-impl super::Operate for Connection {}
 
 /// Types of frames, and their last byte.
 const METHOD: u8 = 1;
@@ -65,14 +67,15 @@ const REFUSALS: [u16; 3] = [403, 406, 530];
 #[derive(Debug)]
 pub(super) struct Connection {
     wire: Wire,
-    is_persistent: bool,
+    endpoint: Endpoint,
+    settings: Box<Settings>,
 }
 
 impl Broker for Connection {
     async fn open(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
         let wire = Wire::connect(endpoint).await.map_err(Trouble::unavailable)?;
         let storage = settings.queue.storage;
-        let mut connection = Self { wire, is_persistent: storage != Storage::Memory };
+        let mut connection = Self { wire, endpoint: endpoint.clone(), settings: Box::new(settings.clone()) };
         connection.log_in(&settings.login).await?;
         connection.call(OPEN_CHANNEL, &[&short("")]).await?;
         connection.call(SELECT_CONFIRMS, &[&[0]]).await?;
@@ -83,14 +86,7 @@ impl Broker for Connection {
     }
 
     async fn publish(&mut self, id: Id, body: &str) -> Result<Option<Place>, Trouble> {
-        messages::send(id, QUEUE);
-        let mut frames = method(PUBLISH, &[&[0, 0], &short(""), &short(QUEUE), &[MANDATORY]]);
-        let (length, mode) = ((body.len() as u64).to_be_bytes(), 1 + u8::from(self.is_persistent));
-        frames.extend(frame(HEADER, 1, &[&[0, BASIC, 0, 0], &length, &HAS_DELIVERY_MODE, &[mode]]));
-        frames.extend(
-            body.as_bytes().chunks(FRAME_BYTES - OVERHEAD_BYTES).flat_map(|part| frame(BODY, 1, &[part])),
-        );
-        self.send(frames).await?;
+        self.send_message(id, body).await?;
         match self.method().await?.0 {
             ACK => Ok(None),
             RETURN => Err(Trouble::unavailable("the queue is gone")),
@@ -134,6 +130,18 @@ impl Broker for Connection {
 }
 
 impl Connection {
+    async fn send_message(&mut self, id: Id, body: &str) -> Result<(), Trouble> {
+        messages::send(id, QUEUE);
+        let mut frames = method(PUBLISH, &[&[0, 0], &short(""), &short(QUEUE), &[MANDATORY]]);
+        let is_persistent = self.settings.queue.storage != Storage::Memory;
+        let (length, mode) = ((body.len() as u64).to_be_bytes(), 1 + u8::from(is_persistent));
+        frames.extend(frame(HEADER, 1, &[&[0, BASIC, 0, 0], &length, &HAS_DELIVERY_MODE, &[mode]]));
+        frames.extend(
+            body.as_bytes().chunks(FRAME_BYTES - OVERHEAD_BYTES).flat_map(|part| frame(BODY, 1, &[part])),
+        );
+        self.send(frames).await
+    }
+
     /// Without a password, it uses RabbitMQ's default login.
     async fn log_in(&mut self, Login { user, password, .. }: &Login) -> Result<(), Trouble> {
         self.send(b"AMQP\0\0\x09\x01".to_vec()).await?;
@@ -188,7 +196,7 @@ impl Connection {
         }
     }
 
-    /// The payload of the next frame, which must be of this `kind`.
+    /// The payload of the next frame, which must be of this `kind`. A timeout may interrupt this without a loss.
     async fn frame(&mut self, kind: u8) -> Result<Vec<u8>, Trouble> {
         loop {
             let head = self.wire.exactly(OVERHEAD_BYTES - 1).await.map_err(Trouble::unknown)?;
@@ -196,7 +204,9 @@ impl Connection {
                 return Err(unexpected(&head));
             }
             let length = head[3..].iter().fold(0_usize, |length, byte| length << 8 | usize::from(*byte));
-            let mut payload = self.wire.exactly(length + 1).await.map_err(Trouble::unknown)?;
+            self.wire.put_back(&head);
+            let whole = self.wire.exactly(length + OVERHEAD_BYTES).await;
+            let mut payload = whole.map_err(Trouble::unknown)?.split_off(head.len());
             if payload.pop() != Some(END) {
                 return Err(unexpected(&payload));
             }

@@ -221,6 +221,11 @@ pub(super) fn start_consumer(settings: Settings) {
     SHARED.with_borrow_mut(|shared| shared.consumer = Some(consumer));
 }
 
+/// Whether the consumer runs. Afterwards, the final drain could miss a newly confirmed message.
+pub(super) fn is_consuming() -> bool {
+    SHARED.with_borrow(|shared| shared.consumer.is_some())
+}
+
 /// Publishes a last message, and then takes all. While confirmed ones are missing, it waits with [`Patience`], since a
 /// broker may still wait for an earlier consumer.
 pub(super) async fn drain(caller: &Caller, settings: &Settings, id: Id) -> bool {

@@ -21,6 +21,13 @@ pub(crate) const PRODUCT: Product = Product {
 pub(crate) const ORDER: Product =
     Product { law: "order", breaches: &[("swaps-deliveries", "message overtaken")], ..PRODUCT };
 
+/// Only a publisher that keeps its channel without a confirmation meets this breach.
+const STREAM: Product = Product {
+    settings: &[("workload.client", "amqp"), ("workload.operations", "stream")],
+    breaches: &[("drops-messages-after-an-unanswered-one", "message lost")],
+    ..PRODUCT
+};
+
 fn frame(kind: u8, payload: &[u8]) -> Vec<u8> {
     [&[kind, 0, 1], &u32::try_from(payload.len()).unwrap().to_be_bytes()[..], payload, &[0xCE]].concat()
 }
@@ -29,13 +36,23 @@ async fn talk(mut connection: Connection) -> io::Result<()> {
     let method = |class: u8, method: u8, fields: &[u8]| frame(1, &[&[0, class, 0, method], fields].concat());
     connection.read_u64().await?;
     connection.write_all(&method(10, 10, &[])).await?;
+    let (mut published, mut has_gap) = (0_u64, false);
     loop {
         let (kind, _channel) = (connection.read_u8().await?, connection.read_u16().await?);
         let mut payload = vec![0; connection.read_u32().await? as usize];
         connection.read_exact(&mut payload).await?;
         connection.read_u8().await?;
         let answer = log::with(|log| match (kind, &payload[..]) {
-            (3, body) => method(60, 80, &log.append(body).to_be_bytes()),
+            (3, body) => {
+                published += 1;
+                if !has_gap && log.has("drops-messages-after-an-unanswered-one") && !sim::fault::are_over() {
+                    has_gap = true;
+                    return Vec::new();
+                } else if !has_gap {
+                    log.append(body);
+                }
+                method(60, 80, &[&published.to_be_bytes()[..], &[0]].concat())
+            }
             (1, [0, 10, 0, 11, ..]) => method(10, 30, &[]),
             (1, [0, 60, 0, 70, ..]) => match log.deliver() {
                 Some((position, is_again, body)) => [
@@ -61,4 +78,5 @@ async fn talk(mut connection: Connection) -> io::Result<()> {
 fn each_breach_of_amqp_is_caught() {
     PRODUCT.assert_breaches_are_caught();
     ORDER.assert_breaches_are_caught();
+    STREAM.assert_breaches_are_caught();
 }
