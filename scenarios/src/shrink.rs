@@ -12,6 +12,7 @@
 
 mod control;
 mod early;
+mod edits;
 mod ends;
 mod first;
 mod gates;
@@ -25,8 +26,8 @@ pub use pace::work;
 pub use tester::is_about_data;
 
 pub(crate) use control::Answers;
+pub(crate) use edits::{one_target_each, requests, with_duration, with_operations};
 pub(crate) use pace::Pace;
-pub(crate) use passes::{one_target_each, requests, with_duration, with_operations};
 pub(crate) use tester::{Answer, Outcome};
 
 use control::Control;
@@ -125,7 +126,7 @@ impl Size {
             faults: plan.faults.len()
                 + aims::named(plan).len()
                 + crate::poison::describe(plan).iter().count(),
-            operations: if aims::are_set(plan) { 0 } else { passes::operations(plan).len() },
+            operations: if aims::are_set(plan) { 0 } else { edits::operations(plan).len() },
             clients: plan.workload.clients,
             nodes: plan.nodes.len(),
             duration_ns: plan.duration_ns,
@@ -352,7 +353,7 @@ fn begin_with_ends(
     let (mut short, mut runs) = ends::earliest(plan, broken, &starts.all(), how);
     let mut timed = starts.timed(plan);
     timed.faults.retain(|fault| short.faults.iter().any(|kept| kept.name == fault.name));
-    let timed = passes::until(&timed, short.duration_ns);
+    let timed = edits::until(&timed, short.duration_ns);
     if let Some(booted) = boot::with(&timed, stack.as_ref()).filter(|booted| *booted != short) {
         runs += 1;
         if answer.outcome(&booted, stack, pace) == Some(Outcome::Same) {

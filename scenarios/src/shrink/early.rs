@@ -1,7 +1,8 @@
 //! Cuts a long run of programs short before anything else is tried, since each later run costs as much as it lasts.
 
+use super::edits::{requests, until, with_duration};
 use super::pace::Pace;
-use super::passes::{judges_shares, requests, until, with_duration};
+use super::passes::judges_shares;
 use super::{Answer, Outcome};
 use crate::aims;
 use crate::damage::{Damage, is_about_service};

@@ -10,8 +10,8 @@
 //! - A role's own `leader` command runs shortly before each fault that needs its answer.
 //! - A fault during a role's `setup` makes the run repeat that setup, instead of taking it from the cache.
 
+use super::edits::until;
 use super::pace::Pace;
-use super::passes::until;
 use super::tester::has_no_excuse;
 use super::{Answer, Outcome};
 use crate::aims;
