@@ -103,6 +103,8 @@ pub struct Program {
     pub wall_read_ns: u64,
     /// The least time that a sleep takes, if that is more than Linux's default timer slack.
     pub timer_slack: std::time::Duration,
+    /// Whether its threads hand over less often. Faults then count only some of its sends, and `epoll_wait` has the timer slack too.
+    pub is_hurried: bool,
     /// Whether Python and the JVM load the probes that give the fault `stall` sites in their lines.
     pub has_stall_probes: bool,
     /// Whether it is to end by itself, as a test does. Stalls may then take more CPU time.

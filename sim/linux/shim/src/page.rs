@@ -306,6 +306,8 @@ pub struct Post {
     pub disk_is_sound: u8,
     /// Whether `described` is an epoll without events.
     pub is_idle: u8,
+    /// One more than the descriptor of an epoll that has no events unless the turn writes to a pipe, socket or `eventfd`; or 0.
+    pub idle_epoll: u64,
     /// Number of calls, also of those that the world needn't execute, and of bytes in `calls_and_data`.
     pub calls: u32,
     pub length: u32,

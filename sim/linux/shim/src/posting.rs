@@ -152,6 +152,7 @@ unsafe fn write_stream(a: &[u64; 6]) -> Option<isize> {
             // Several descriptors may lead to one buffer, so all that was posted counts.
             bytes => u64::from(post().length).saturating_add(a[2]) <= u64::from(bytes),
         };
+        post().idle_epoll = 0;
         if is_certain { write(a[0], a[1], a[2], 0) } else { None }
     }
 }
@@ -165,8 +166,9 @@ impl Post {
 /// Whether an `epoll_wait` doesn't wait, and nothing that the thread has done in this turn can be an event.
 unsafe fn finds_nothing(a: &[u64; 6]) -> bool {
     unsafe {
-        let is_untouched = post().length == 0 && (*page()).posted_count == 0;
-        post().is_idle != 0 && post().described == a[0] && a[2] as i32 > 0 && a[3] as i32 == 0 && is_untouched
+        let is_described = post().is_idle != 0 && post().described == a[0] && post().length == 0;
+        let is_idle = is_described || post().idle_epoll.checked_sub(1) == Some(a[0]);
+        is_idle && (*page()).posted_count == 0 && a[2] as i32 > 0 && a[3] as i32 == 0
     }
 }
 

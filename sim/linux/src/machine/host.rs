@@ -75,6 +75,7 @@ pub(crate) struct Host {
     /// Whether a file that is being executed may have lost its mode bits for that.
     pub(crate) has_hidden_program: Cell<bool>,
     pub(crate) timer_slack: std::time::Duration,
+    pub(crate) is_hurried: bool,
     /// The files to which Antithesis's SDKs write.
     pub(crate) sdk_files: Vec<String>,
     pub(crate) figures: super::process::usage::Figures,
@@ -138,6 +139,7 @@ impl Host {
             has_dns: Cell::new(false),
             has_hidden_program: Cell::new(false),
             timer_slack: program.timer_slack,
+            is_hurried: program.is_hurried,
             sdk_files: super::sdk::files(program),
             udp_ports: Ports::default(),
             ipc: Ipc::default(),

@@ -24,6 +24,13 @@ const GAUGES_EVERY: Duration = Duration::from_secs(20);
 const ESTABLISHED: u8 = 1;
 const CLOSE_WAIT: u8 = 8;
 
+impl Host {
+    /// Whether a fault must see each of its sends.
+    pub(crate) fn hears_all_sends(&self) -> bool {
+        waits_for_calls() && !self.is_hurried
+    }
+}
+
 impl Thread {
     /// Answers a call, and reports it to the faults that wait for one.
     pub(crate) async fn answer_observed(self: &Rc<Self>, call: Call) -> Answer<Reply> {
@@ -50,7 +57,7 @@ impl Thread {
             (_, Err(Errno(libc::ECONNRESET | libc::ETIMEDOUT))) => self.note_break(call),
             _ => {}
         }
-        if waits_for_calls() {
+        if self.process.host.hears_all_sends() {
             // What the page sends never gets here.
             self.process.streams.borrow_mut().clear();
         }

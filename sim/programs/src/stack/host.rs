@@ -5,6 +5,7 @@ use sim::stack::{Deployment, Setting, SettingKind};
 use std::collections::BTreeMap;
 
 const FAST_CLOCK: &str = "workload.fast-clock";
+pub(super) const HURRY: &str = "workload.hurry";
 pub(super) const TIMER_SLACK: &str = "workload.timer-slack";
 pub(super) const PORTABLE: &str = "workload.portable";
 
@@ -40,6 +41,12 @@ pub(super) const SETTINGS: &[Setting] = &[
         why: "the least time that a program's relative sleep takes, from `50us` on; a cluster's sweep has `1ms`, which saves CPU time where threads poll",
         default: "50us",
         kind: SettingKind::Duration,
+    },
+    Setting {
+        name: HURRY,
+        why: "set by hogwash for dense runs, which then take less CPU time: whether faults count only some calls of the kinds `send` and `answer`, and `timer-slack` lengthens `epoll_wait` too",
+        default: "false",
+        kind: SettingKind::Flag,
     },
     Setting {
         name: FAST_CLOCK,

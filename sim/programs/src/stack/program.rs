@@ -180,6 +180,7 @@ impl Keys<'_> {
             hostname: Some(target.fill(self.get(HOSTNAME))).filter(|name| !name.is_empty()),
             has_stall_probes: MODES[1..].contains(&self.get(stalls::KEY)),
             runs_once: self.deployment.runs_once(self.target.role),
+            is_hurried: deployment.flag(super::host::HURRY),
             timer_slack: deployment.duration(super::host::TIMER_SLACK),
             is_portable: deployment.flag(super::host::PORTABLE),
             wall_read_ns: super::host::wall_read_ns(deployment),

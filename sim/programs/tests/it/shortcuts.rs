@@ -247,3 +247,27 @@ for _ in range(3):
     let run = World::new(1).python("a", script).run(1);
     assert_eq!(run.output("a")[..3], ["[[], [], []] 1 b'x'"; 3]);
 }
+
+#[test]
+fn a_hurried_program_sees_each_event_of_its_epoll() {
+    needs_programs!();
+    let script = "
+import os, select, time
+epoll, bell = select.epoll(), os.eventfd(0)
+epoll.register(bell, select.EPOLLIN)
+seen = []
+for _ in range(3):
+    seen += [len(epoll.poll(0)), len(epoll.poll(0))]
+    os.eventfd_write(bell, 1)
+    seen += [len(epoll.poll(0)), len(epoll.poll(0))]
+    os.eventfd_read(bell)
+begun = time.monotonic()
+epoll.poll(0.01)
+print(*seen, round(time.monotonic() - begun, 3))";
+    let timer_slack = std::time::Duration::from_millis(1);
+    let outputs = [false, true].map(|is_hurried| {
+        let program = Program { is_hurried, timer_slack, ..World::program_of(&["python3", "-c", script]) };
+        World::new(1).program("a", program).run(1).output("a")[0].to_owned()
+    });
+    assert_eq!(outputs, ["0.01", "0.011"].map(|waited| format!("{}{waited}", "0 0 1 1 ".repeat(3))));
+}

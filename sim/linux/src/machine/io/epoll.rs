@@ -214,6 +214,9 @@ impl Thread {
             call::epoll_pwait2 => Some(self.span(args[3])?),
             _ => milliseconds(args[3]),
         };
+        // Runtimes round their timeouts down, and would wait once more for the rest.
+        let slack = if self.process.host.is_hurried { self.process.host.timer_slack } else { Duration::ZERO };
+        let limit = limit.map(|limit| if limit.is_zero() { limit } else { limit.saturating_add(slack) });
         let most =
             usize::try_from(args[2] as i32).ok().filter(|most| *most > 0).ok_or(Errno(libc::EINVAL))?;
         let found = self.wait(limit, |context| {

@@ -27,8 +27,11 @@ impl Thread {
             (call::epoll_wait | call::epoll_pwait, Reply::Answer(0)) if args[3] as i32 == 0 => {
                 self.describe_epoll(args[0]);
             }
-            (call::sendto, _) if !sim::fault::waits_for_calls() => process.use_stream(args[0] as i32),
+            (call::sendto, _) if !host.hears_all_sends() => process.use_stream(args[0] as i32),
             _ => {}
+        }
+        if host.is_hurried {
+            self.describe_own_epoll();
         }
         // A fault that waits for a call must see each.
         let is_sound = !sim::fault::waits_for_calls()
@@ -93,13 +96,27 @@ impl Thread {
         });
     }
 
+    fn is_idle_epoll(&self, descriptor: u64) -> bool {
+        let context = &mut Context::from_waker(&self.process.host.waker);
+        self.open(descriptor)
+            .is_ok_and(|open| matches!(&open.kind, FileKind::Epoll(epoll) if !epoll.is_ready(self, context)))
+    }
+
     /// Tells the process if an epoll still has no events. Event loops ask for that between all their tasks.
     fn describe_epoll(&self, descriptor: u64) {
-        let (host, Ok(open)) = (&self.process.host, self.open(descriptor)) else { return };
-        if let FileKind::Epoll(epoll) = &open.kind
-            && !epoll.is_ready(self, &mut Context::from_waker(&host.waker))
-        {
-            host.shared.with(|page| (page.post.described, page.post.is_idle) = (descriptor, 1));
+        if self.is_idle_epoll(descriptor) {
+            self.process.host.shared.with(|page| (page.post.described, page.post.is_idle) = (descriptor, 1));
+        }
+    }
+
+    /// The same before each turn, for the epoll that this thread has last asked without waiting. Go asks before each wait.
+    fn describe_own_epoll(&self) {
+        let Call { number, args } = self.last_call.get();
+        if matches!(number, call::epoll_wait | call::epoll_pwait) && args[3] as i32 == 0 {
+            self.polled.set(Some(args[0]));
+        }
+        if let Some(descriptor) = self.polled.get().filter(|descriptor| self.is_idle_epoll(*descriptor)) {
+            self.process.host.shared.with(|page| page.post.idle_epoll = descriptor + 1);
         }
     }
 
@@ -108,7 +125,7 @@ impl Thread {
         let (calls, mut rest) = self.process.host.shared.with(|page| {
             let post = &mut page.post;
             (post.may, post.has_status, post.is_idle, post.disk_is_sound) = (0, 0, 0, 0);
-            post.futex_count = u32::MAX;
+            (post.futex_count, post.idle_epoll) = (u32::MAX, 0);
             for descriptor in &*self.process.streams.borrow() {
                 post.rooms[*descriptor as usize] = Room { bytes: 0, is_socket: 0 };
             }

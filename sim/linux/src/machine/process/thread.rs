@@ -53,6 +53,8 @@ pub(crate) struct Thread {
     /// Its last call, and the true time of that.
     pub(crate) last_call: Cell<Call>,
     pub(crate) called: Cell<Duration>,
+    /// The epoll that it has last asked without waiting.
+    pub(crate) polled: Cell<Option<u64>>,
     /// CPU time since the last call with an effect.
     spun_ns: Cell<u64>,
     /// Its yields in a row since another thread of the host last did something, and the host's number of calls then.
@@ -113,6 +115,7 @@ impl Thread {
             is_waiting: Cell::new(false),
             last_call: Cell::new(Call { number: notice::ATTACHED, args: [0; 6] }),
             called: Cell::new(sim::control::now()),
+            polled: Cell::new(None),
             spun_ns: Cell::new(0),
             yields: Cell::new((0, 0)),
             used_ns: Cell::new(0),
