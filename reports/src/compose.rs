@@ -54,8 +54,17 @@ pub(crate) fn with_declared(words: &[String]) -> Vec<String> {
     words.iter().cloned().chain(files.map(|file| file.display().to_string())).collect()
 }
 
-/// The scenario of the compose file `word`. A sweep brings its own faults, and other runs need some `with_faults`.
-pub(crate) fn scenario(program: &Program, word: &str, with_faults: bool) -> Result<Scenario> {
+/// Which runs get the faults that hogwash has for a compose file.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Faults {
+    None,
+    All,
+    /// A sweep brings its own, and has these in the runs of one style.
+    OfOneStyle,
+}
+
+/// The scenario of the compose file `word`.
+pub(crate) fn scenario(program: &Program, word: &str, faults: Faults) -> Result<Scenario> {
     let entry = Entry::find(program, Path::new(word), &ComposeArgs::default())?;
     let (path, call) = (&entry.system, program.call());
     let selection = Selection { tests_cluster: true, ..entry.selection(program) };
@@ -66,12 +75,12 @@ pub(crate) fn scenario(program: &Program, word: &str, with_faults: bool) -> Resu
             sim::text::quoted(word)
         );
     }
-    read(program, &entry, with_faults, true)
+    read(program, &entry, faults, true)
 }
 
-/// The scenario of the cluster in the compose file of `entry`.
-pub(crate) fn of_entry(program: &Program, entry: &Entry, with_faults: bool) -> Result<Scenario> {
-    read(program, entry, with_faults, with_faults)
+/// The scenario of the cluster in the compose file of `entry`, without faults.
+pub(crate) fn of_entry(program: &Program, entry: &Entry) -> Result<Scenario> {
+    read(program, entry, Faults::None, false)
 }
 
 /// Adds the lines of code that the messages of each of the `failures` pass, above its cure. `found` has the same failures.
@@ -104,7 +113,7 @@ pub(crate) fn add_lines_of_flows(
     }
 }
 
-fn read(program: &Program, entry: &Entry, with_faults: bool, follows_messages: bool) -> Result<Scenario> {
+fn read(program: &Program, entry: &Entry, faults: Faults, follows_messages: bool) -> Result<Scenario> {
     let (path, call) = (&entry.system, program.call());
     let say = |text: &str| {
         if !program.common.quiet {
@@ -127,13 +136,23 @@ fn read(program: &Program, entry: &Entry, with_faults: bool, follows_messages: b
         ));
     }
     let origin = project.scenario_path();
-    let faults = if with_faults { project.faults() } else { String::new() };
-    let text = project.scenario(origin.parent().unwrap_or(Path::new(""))) + &faults;
+    let text = project.scenario(origin.parent().unwrap_or(Path::new("")));
+    let parse =
+        |text: &str| Scenario::parse(text.as_bytes(), &origin.display().to_string(), program.stack.as_ref());
     let mut scenario =
-        Scenario::parse(text.as_bytes(), &origin.display().to_string(), program.stack.as_ref())?;
+        parse(&if faults == Faults::None { text.clone() } else { text.clone() + &project.faults() })?;
     project.fill_secrets(&mut scenario.secrets);
-    if with_faults {
-        scenario.settings.entry("workload.draw".to_owned()).or_insert_with(|| "true".to_owned());
+    match faults {
+        Faults::None => {}
+        Faults::All => {
+            _ = scenario.settings.entry("workload.draw".to_owned()).or_insert_with(|| "true".to_owned())
+        }
+        Faults::OfOneStyle => {
+            let names =
+                scenario.faults.iter().skip(parse(&text)?.faults.len()).map(|fault| fault.name.as_str());
+            let names = Vec::from_iter(names).join(" ");
+            scenario.settings.insert(scenarios::fuzz::sweep::PLAIN_FAULTS.to_owned(), names);
+        }
     }
     Ok(scenario)
 }

@@ -274,7 +274,7 @@ impl Open {
 }
 
 /// Gives `plan` a setting, if that fits the others.
-fn set(plan: &mut Plan, stack: &dyn Stack, name: &str, value: String) -> bool {
+pub(crate) fn set(plan: &mut Plan, stack: &dyn Stack, name: &str, value: String) -> bool {
     let mut settings = plan.settings.clone();
     settings.insert(name.to_owned(), value);
     let fits = stack.check_settings(&settings).is_ok();

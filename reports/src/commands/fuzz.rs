@@ -12,6 +12,7 @@ pub(crate) use suite::move_store;
 use crate::batch::selection::{self, Selection};
 use crate::batch::{exercised, remote};
 use crate::cli::FuzzArgs;
+use crate::compose::Faults;
 use crate::exit::Exit;
 use crate::forms::{batch, github, sweep_page, swept};
 use crate::interrupt;
@@ -24,7 +25,7 @@ use crate::run::words::{brief, law_in_words};
 use anyhow::Result;
 use failures::failure;
 use lines::Lines;
-use scenarios::fuzz::sweep::{self, Find, Swept};
+use scenarios::fuzz::sweep::{self, Count, Family, Find, Swept};
 use scenarios::fuzz::{self, Batch, Distinct, Results, Run, RunResult, Summary, Target};
 use scenarios::planner;
 use scenarios::store::Store;
@@ -138,7 +139,8 @@ fn show_software(program: &Program, batch: &Batch) -> Result<()> {
 }
 
 fn select(program: &Program, arguments: &FuzzArgs, suites: Option<&suite::Suites<'_>>) -> Result<Selection> {
-    let import = |word: &str| crate::compose::scenario(program, word, !arguments.sweep);
+    let faults = if arguments.sweep { Faults::OfOneStyle } else { Faults::All };
+    let import = |word: &str| crate::compose::scenario(program, word, faults);
     if let Some(suites) = suites {
         let selection = selection::select(program.stack.as_ref(), &suites.files(), &[], import)?;
         return Ok(Selection { regressions: Vec::new(), unreadable: Vec::new(), ..selection });
@@ -290,8 +292,12 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
     let is_idle =
         [&results.idle, &results.without_effect, &summary.untested].iter().any(|list| !list.is_empty());
     let has_gaps = |swept: &Swept| {
+        // A dense run waits for moments that it has drawn blindly, and that the system may not have.
+        let is_missed = |family: &Family, count: &Count| {
+            count.missed > 0 && (*family != Family::Dense || count.struck == 0)
+        };
         swept.counted_until_ns.is_some()
-            || swept.strikes.values().any(|count| count.missed + count.errors > 0)
+            || swept.strikes.iter().any(|(family, count)| is_missed(family, count) || count.errors > 0)
     };
     let is_idle = is_idle || how.sweeps.iter().any(has_gaps);
     let unwritten = written.is_err() || summarized.is_err();

@@ -39,7 +39,7 @@ pub(crate) fn run(program: &Program, arguments: &RunArgs) -> Result<Exit> {
     }
     let is_compose = compose::is_file(&arguments.scenario);
     let scenario = match is_compose {
-        true => compose::scenario(program, &arguments.scenario, true)?,
+        true => compose::scenario(program, &arguments.scenario, compose::Faults::All)?,
         false => library::find(&arguments.scenario, program.stack.as_ref())?,
     };
     crate::needs::require([&scenario])?;

@@ -1,7 +1,7 @@
 //! The page of a sweep: its finds over time, what its servers did, and the faults that it has tried.
 
 use super::batch::{Batch, Failure, target};
-use super::swept::{activity, numbers};
+use super::swept::{activity, numbers, of_style};
 use render::markup::{Markup, STYLE};
 use scenarios::fuzz::sweep::Swept;
 use scenarios::fuzz::{Exercised, Run, RunResult};
@@ -176,6 +176,11 @@ fn strikes(body: &mut Markup, swept: &Swept) {
                 .strikes
                 .iter()
                 .for_each(|(family, count)| cells(rows, &[family.words().to_owned(), numbers(count)]));
+        });
+    }
+    if !swept.styles.is_empty() {
+        table(body, &["style", "dense runs"], |rows| {
+            swept.styles.iter().for_each(|(name, count)| cells(rows, &[name.clone(), of_style(*count)]));
         });
     }
 }

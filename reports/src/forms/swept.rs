@@ -2,7 +2,7 @@
 
 use super::batch::target;
 use crate::run::words::brief;
-use scenarios::fuzz::sweep::{Avoided, Count, Family, Find, Notice, State, Swept};
+use scenarios::fuzz::sweep::{Avoided, Count, Family, Find, Notice, State, StyleCount, Swept};
 use scenarios::fuzz::{Exercised, Occurred, Run};
 use sim::duration_text::readable;
 use sim::text::{counted, harmless};
@@ -65,6 +65,11 @@ pub(crate) fn lines(swept: &Swept, replay: impl Fn(&Find) -> Option<String>) -> 
             lines.extend(find.strike.faults.iter().map(|fault| format!("      {}", harmless(fault))));
             lines.push(format!("      {command}"));
         }
+    }
+    if !swept.styles.is_empty() {
+        let styles =
+            Vec::from_iter(swept.styles.iter().map(|(name, count)| format!("{name} {}", of_style(*count))));
+        lines.push(format!("  dense runs by style: {}", harmless(&styles.join(", "))));
     }
     for one @ Avoided { law, message, .. } in &swept.avoided {
         lines.push(format!(
@@ -136,6 +141,10 @@ pub(crate) fn activity(occurred: &Occurred) -> String {
 
 fn need(avoided: &Avoided) -> String {
     harmless(&avoided.need.to_string())
+}
+
+pub(crate) fn of_style(StyleCount { runs, failed, .. }: StyleCount) -> String {
+    if failed > 0 { format!("{runs} ({failed} failed)") } else { runs.to_string() }
 }
 
 pub(crate) fn numbers(count: &Count) -> String {

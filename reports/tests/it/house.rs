@@ -255,8 +255,6 @@ fn the_modules_of_scenarios_import_each_other_in_no_cycle() {
     let mut imports = sibling_imports("scenarios");
     // With `HOGWASH_BRANCH=check`, each run is made as a branch, whose trunk is a run again.
     assert!(imports.remove(&("runner".to_owned(), "trunk".to_owned())));
-    // The families of a sweep still have cycles.
-    imports.retain(|(from, _)| !from.starts_with("fuzz::sweep::"));
     assert_no_cycle(&imports, ["planner", "scenario"]);
 }
 

@@ -162,3 +162,17 @@ fn another_tag_is_a_change_even_if_the_host_has_one_release_for_both() {
     let texts = ["changed: etcd1: the image", "not applied: etcd1: the image quay.io/coreos/etcd:v3.5.18"];
     place.expect("survive new.yaml --from old.yaml --host-version --list", 0, &texts);
 }
+
+#[test]
+#[ignore = "slow: it makes many runs"]
+fn the_sweep_of_a_compose_file_has_the_faults_of_its_seeds_in_the_runs_of_one_style() {
+    needs_programs!();
+    let Some(place) = Place::with(&[("compose.yaml", &etcd_with("ETCD_LOG_LEVEL: error"))]) else { return };
+    // A tab separates the styles, since a space would end the argument.
+    let others = "blackout contention quick walk calls bursts restarts relay slow".replace(' ', "\t");
+    let line = "fuzz compose.yaml --sweep --jobs 1 --time-limit 20s --set workload.operations= --store runs";
+    place.expect(&format!("{line} --set workload.skip-styles={others}"), 0, &["dense runs by style: plain "]);
+    let plans = std::fs::read_dir(place.0.path().join("runs/.sweep")).unwrap();
+    let plans = String::from_iter(plans.map(|file| std::fs::read_to_string(file.unwrap().path()).unwrap()));
+    assert!(plans.contains("name = \"sweep-1-crash"), "{plans}");
+}

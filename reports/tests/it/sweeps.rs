@@ -363,7 +363,7 @@ fn a_check_that_fails_with_other_words_is_another_find() {
 
 #[test]
 #[ignore = "slow: it makes many runs"]
-fn a_mix_finds_what_needs_faults_of_two_kinds_that_no_other_family_has() {
+fn a_dense_run_finds_what_needs_faults_of_two_kinds_that_no_other_family_has() {
     needs_programs!();
     let script = "[ ! -e log ] || is_again=1; add log
         while true; do
@@ -371,8 +371,8 @@ fn a_mix_finds_what_needs_faults_of_two_kinds_that_no_other_family_has() {
           [ $((${after%.*} - ${before%.*})) -le 2 ] || [ -z $is_again ] || fail 'a stall after a restart'
           serve $(date +%s%N)
         done";
-    let (_, lines) = Folder::new(script, "").fuzz("x.toml --sweep --base 2 --fail-fast --jobs 1");
-    assert_eq!(lines.last().unwrap()["sweeps"][0]["finds"][0]["family"], "mix", "{lines:?}");
+    let (_, lines) = Folder::new(script, "").fuzz("x.toml --sweep --time-limit 1min --fail-fast --jobs 1");
+    assert_eq!(lines.last().unwrap()["sweeps"][0]["finds"][0]["family"], "dense", "{lines:?}");
 }
 
 #[test]
@@ -405,4 +405,45 @@ fn a_series_fills_the_disk_at_the_first_write_of_each_new_file() {
     let (_, lines) = Folder::new(script, "").fuzz("x.toml --sweep --fail-fast --jobs 1");
     let faults = causes(&lines, "both failed");
     assert!(faults[0].matches("is full").count() >= 2, "{faults:?}");
+}
+
+#[test]
+#[ignore = "slow: it makes many runs"]
+fn each_dense_run_prints_its_recipe_and_a_style_can_be_switched_off() {
+    needs_programs!();
+    let folder = Folder::new("add log; serve $(date +%s%N); sleep 999", "");
+    let styles = |more: &str| {
+        let (_, lines) = folder.fuzz(&format!("x.toml --sweep{more}"));
+        let counts = lines.last().unwrap()["sweeps"][0]["styles"].as_object().unwrap();
+        for (name, count) in counts {
+            let recipes = lines.iter().filter_map(|line| line["strike"]["faults"][1].as_str());
+            let own = recipes.filter(|recipe| recipe.starts_with(&format!("style {name}; ")));
+            assert_eq!(count["runs"], own.count(), "{name}");
+        }
+        ["blackout", "calls"].map(|name| counts.contains_key(name))
+    };
+    assert_eq!([styles(""), styles(" --set workload.skip-styles=calls")], [[true, true], [true, false]]);
+}
+
+#[test]
+fn a_style_that_does_not_exist_can_not_be_switched_off() {
+    needs_programs!();
+    let (code, text) = Folder::new("", "").hogwash("fuzz x.toml --sweep --set workload.skip-styles=wlak");
+    assert!(code == 2 && text.contains("there is no style `wlak`, only blackout, walk"), "{text}");
+}
+
+#[test]
+#[ignore = "slow: it makes many runs"]
+fn a_folder_that_is_never_synced_fails_on_a_drawn_file_system_unless_the_scenario_names_one() {
+    needs_programs!();
+    let script = "[ -e log ] || { : >log; sync; }
+        [ ! -s log ] || [ -e file-$(size log) ] || fail 'a synced file is gone'
+        add file-$(($(size log) + 1)); add log; serve $(date +%s%N); sleep 999";
+    let sweep = |rest, limit| {
+        Folder::new(script, rest).fuzz(&format!("x.toml --sweep --fail-fast --time-limit {limit}"))
+    };
+    let (code, lines) = sweep("", "1min");
+    assert!(code == 1 && causes(&lines, "is gone")[0].contains("with db.filesystem = posix"), "{lines:?}");
+    let (_, lines) = sweep("filesystem = 'ext4'", "10s");
+    assert!(!format!("{lines:?}").contains("posix") && causes(&lines, "is gone").is_empty(), "{lines:?}");
 }

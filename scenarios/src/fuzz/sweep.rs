@@ -1,9 +1,9 @@
 //! Sweeps: runs that strike a scenario at one moment after another.
 //!
 //! A run without strikes counts the calls and marks. Equivalent ones are merged into points, and each point gets a run with a
-//! crash or a power loss. Series strike at many points in one run. Other runs step clocks, fail disks, take nodes down, or mix
-//! these at random. After strikes that the system survives, the calls are counted again, and struck too. A cluster boots
-//! once, and its runs branch from there. Its sweep begins with dense runs, which draw their workload, and get half of its time.
+//! crash or a power loss. Series strike at many points in one run. Other runs step clocks, fail disks or take nodes down,
+//! and dense runs draw their faults and workload at random. After strikes that the system survives, the calls are counted again, and struck too. A cluster boots
+//! once, and its runs branch from there. Its sweep begins with dense runs, which get most of its time.
 //!
 //! Many servers never come back from a power loss in their first half minute, which would hide every other bug. So a sweep
 //! makes everything durable when the first change is confirmed (a *warm start*). Separate runs, without a warm start, try
@@ -14,15 +14,14 @@ mod agenda;
 mod avoid;
 mod blame;
 mod census;
-mod churn;
 mod clocks;
 mod clusters;
 mod dense;
 mod files;
+mod first_start;
 mod harness;
 mod hurry;
 mod journal;
-mod mixes;
 mod opening;
 mod pairs;
 mod points;
@@ -30,6 +29,7 @@ mod probe;
 mod queue;
 mod rotation;
 mod series;
+mod setup;
 mod shards;
 mod stalls;
 mod stored;
@@ -37,27 +37,28 @@ mod strike;
 mod swept;
 mod system;
 mod timed;
+mod times;
 
 pub use avoid::{Avoided, Ingredient};
 pub use journal::close;
+pub use setup::PLAIN_FAULTS;
 pub use shards::{is_kept, merge};
 pub use strike::Family;
-pub use swept::{Count, Find, Notice, State, Swept};
+pub use swept::{Count, Find, Notice, State, StyleCount, Swept};
 
 use super::done::Done;
 use super::journal::Entry;
 use super::tally::Tally;
 use super::work::{Made, Work, lock};
-use super::{Batch, Event, Events, Run, RunResult, Struck, Summary, Target, causes};
-use crate::draws::Open;
+use super::{Batch, Event, Events, Run, RunResult, Struck, Summary, causes};
 use crate::error::ScenarioError;
 use crate::partitions::Cluster;
 use crate::sandbox::Budget;
-use crate::{describe, plan_file, planner, store};
+use crate::{describe, plan_file, store};
 use agenda::Agenda;
 use blame::Blamed;
 use census::{Census, Counter, Until};
-use dense::Dense;
+use dense::{Dense, Given};
 use journal::{Journal, Line};
 use opening::first_jobs;
 use pairs::{Pairs, Seconds};
@@ -65,6 +66,7 @@ use probe::Probe;
 use queue::{Job, Queue};
 use rotation::Rotation;
 use serde::{Deserialize, Serialize};
+use setup::Setup;
 use shards::Dealer;
 use sim::fault::Fault;
 use sim::plan::Plan;
@@ -119,9 +121,10 @@ pub fn sweep(
             is_cut = true;
             break;
         }
-        for (index, Target { scenario, variant }) in batch.targets.iter().enumerate() {
-            let (plan, open) =
-                planner::plain(scenario, stack.as_ref(), variant.as_deref(), seed, &batch.overrides, true)?;
+        for (index, target) in batch.targets.iter().enumerate() {
+            let setup = Setup::of(target, batch, stack.as_ref());
+            let plain_faults = |seed| setup.plain_faults(seed);
+            let (plan, given, is_of_seed) = setup.plan(seed, &plain_faults)?;
             let (now, sharers) =
                 (Instant::now(), u32::try_from(batch.targets.len() - index).unwrap_or(u32::MAX));
             let end = end.map(|end| now + end.saturating_duration_since(now) / sharers);
@@ -131,15 +134,13 @@ pub fn sweep(
                     || end.is_some_and(|end| Instant::now() >= end)
             };
             let (index, journal) = (all.len() as u64, Mutex::default());
-            let of_seed =
-                planner::plan(scenario, stack.as_ref(), variant.as_deref(), seed, &batch.overrides)?;
             let sweep = Sweep {
-                is_of_seed: of_seed == plan,
+                is_of_seed,
                 work: &work,
                 name: &name,
                 index,
                 plan,
-                open,
+                given,
                 begun: now,
                 fills: end.is_some() && round + 1 == batch.seeds,
                 cap: OnceLock::new(),
@@ -180,7 +181,7 @@ struct Sweep<'a> {
     /// Whether `run` gives that plan too, and no other values of its draws.
     is_of_seed: bool,
     /// What its dense runs draw, and the CPU time that each may take.
-    open: Open,
+    given: Given<'a>,
     cap: OnceLock<Duration>,
     begun: Instant,
     /// Whether dense runs go on after all other strikes, until the time is up.
@@ -327,7 +328,7 @@ impl Sweep<'_> {
     ) -> Result<Option<Pairs>, ScenarioError> {
         (swept.counted_until_ns, swept.is_undecided) = (census.full_ns(), census.is_undecided);
         let failover_ns = agenda.dense.as_ref().and_then(|dense| dense.failover_ns);
-        let pace = hurry::Pace::of(system, failover_ns, start.served_ns);
+        let pace = times::Pace::of(system, failover_ns, start.served_ns);
         // The runs that counted may have been cut short, which would give other strikes.
         if (self.is_over)() {
             return Ok(None);
@@ -337,7 +338,7 @@ impl Sweep<'_> {
         let points = points::merge(system, &census.moments, swept.warm_ns, &|_| true);
         // A scenario with its own warm start is about a system that is set up already.
         let has_start = self.plan.disk.warm_ns == 0 && !agenda.is_opening();
-        let cold = if has_start { points::first_start(system, start) } else { Vec::new() };
+        let cold = if has_start { first_start::all(system, start) } else { Vec::new() };
         let mut dealer = Dealer::new(self.work.batch.shard);
         agenda.queue.add_part(first_jobs(system, clusters, &points, cold, pace), |job| dealer.deals(job));
         agenda.opening = None;
@@ -350,9 +351,7 @@ impl Sweep<'_> {
         if budget.cpu == Budget::default().cpu {
             self.cap.get_or_init(|| (self.begun.elapsed() * CAP.1).clamp(CAP.0, budget.cpu));
         }
-        let dense =
-            Dense::new(self.work.stack.as_ref(), self.open.clone(), clusters.to_vec(), census, *shard);
-        (!system.roles.is_empty()).then_some(dense)
+        Dense::new(self.work.stack.as_ref(), self.given.clone(), (system, clusters), census, *shard)
     }
 
     fn run_of_seed(&self) -> Run {
@@ -509,7 +508,7 @@ impl Sweep<'_> {
             if is_smaller && result.has_failed() && !(self.is_over)() {
                 let Some(made) = self.attempt(&fewer)? else { break };
                 if blame::is_same(&result, &made.result) {
-                    family = blame::family(strike.family, &fewer.faults[first..]);
+                    family = blame::family(&fewer.faults[first..]);
                     (plan, result, faults, logged) = (fewer, made.result, made.faults, made.logged);
                 }
             }
@@ -517,12 +516,12 @@ impl Sweep<'_> {
         let shown = plan.faults[first..].iter().filter(|fault| missed || !faults.idle.contains(&fault.name));
         let shown = match strike.family {
             Family::Dense => {
-                let words = dense::words(&plan, &Vec::from_iter(shown), self.work.stack.as_ref());
+                let words = dense::words(strike, &plan, &Vec::from_iter(shown), self.work.stack.as_ref());
                 words.into_iter().chain(self.need_of_faults(system, &plan, &result)?).collect()
             }
             _ => shown.map(|fault| describe::fault_in(&plan, fault)).collect(),
         };
-        let mut run = Run::of(&plan.scenario, &plan);
+        let mut run = self.run_of_seed();
         run.strike = Some(Struck { faults: shown, missed, plan: self.write(&plan, &run) });
         let blamed = Blamed::new(&result, &plan.faults[first..], family);
         let entry = Made { result, faults, logged }.entry(batch_index, run);

@@ -58,7 +58,7 @@ fn beside_requests(report: &RunReport, has_no_answers: bool) -> Vec<Try> {
 /// Tries the adapter of the scenario or compose file `word`.
 pub(super) fn check(program: &Program, word: &str) -> Result<Exit> {
     let scenario = match compose::is_file(word) {
-        true => compose::scenario(program, word, false)?,
+        true => compose::scenario(program, word, compose::Faults::None)?,
         false => library::find(word, program.stack.as_ref())?,
     };
     if *Workload::of(&scenario.settings) != Workload::ADAPTER {

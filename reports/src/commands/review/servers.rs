@@ -200,11 +200,8 @@ fn scenario(program: &Program, entry: &Entry) -> Result<Scenario> {
     }
     // The feeds are the review's own.
     let flags = crate::cli::ComposeArgs { zones: None, ..entry.flags.clone() };
-    let mut scenario = compose::of_entry(
-        program,
-        &Entry { system: entry.system.clone(), flags, file: entry.file.clone() },
-        false,
-    )?;
+    let mut scenario =
+        compose::of_entry(program, &Entry { system: entry.system.clone(), flags, file: entry.file.clone() })?;
     scenario.workload.rate_per_s = scenario.workload.rate_per_s.min(RATE_PER_S);
     Ok(scenario)
 }

@@ -27,8 +27,8 @@ const AHEAD: (usize, usize) = (4, 512);
 /// The same least for a cluster, whose runs differ much in length, and for its first dense runs, which learn from each other.
 const CLUSTER_AHEAD: usize = 6;
 const OPENING_AHEAD: usize = 3;
-/// Without a cluster or operations to draw, the other families get this many times the work of dense runs, and this many runs before the first.
-const SINGLE_SHARE: (u64, usize) = (3, 16);
+/// Without a cluster or operations to draw, the other families get this many runs before the first dense one.
+const SINGLE_LEAD: usize = 16;
 
 /// The jobs of a sweep that are left, and what the others have shown.
 pub(super) struct Agenda<'a> {
@@ -66,19 +66,22 @@ impl<'a> Agenda<'a> {
         self.opening.is_some()
     }
 
-    /// Whether dense runs get half of the work.
-    fn gives_half(&self, system: &System) -> bool {
-        system.is_cluster || self.dense.as_ref().is_some_and(Dense::has_own_operations)
+    /// The parts of the work that dense runs get, and the other families.
+    fn shares(&self, system: &System) -> [u64; 2] {
+        match &self.dense {
+            None => [0, 1],
+            Some(_) if system.is_cluster => [3, 1],
+            Some(dense) if dense.has_own_operations() => [1, 1],
+            Some(_) => [1, 3],
+        }
     }
 
     /// The next job, and its key in the rotation. Dense runs get their share of the work.
     fn next(&mut self, system: &System, rotation: &mut Rotation) -> Option<(Job, Option<String>)> {
-        let has_half = self.gives_half(system);
-        let is_due = |dense: &Dense<'_>| match self.work {
-            _ if self.opening.is_some() => Some(dense.made) < self.opening,
-            [dense, others] if has_half => dense <= others,
-            _ if !dense.has_draws() => false,
-            [dense, others] => self.chosen >= SINGLE_SHARE.1 && dense * SINGLE_SHARE.0 < others,
+        let ([own, others], work) = (self.shares(system), self.work);
+        let is_due = |dense: &Dense<'_>| match self.opening {
+            Some(count) => dense.made < count,
+            None => work[0] * others <= work[1] * own && (own >= others || self.chosen >= SINGLE_LEAD),
         };
         let is_due = self.dense.as_ref().is_some_and(is_due);
         let other = if is_due || self.is_opening() { None } else { rotation.next(&mut self.queue) };
@@ -111,11 +114,8 @@ impl<'a> Agenda<'a> {
 
     /// How long the known jobs will take on `threads`, judging by the runs so far.
     fn time_left(&self, system: &System, threads: usize) -> Duration {
-        let share = match (&self.dense, self.gives_half(system)) {
-            (Some(_), true) => 2.0,
-            (Some(dense), false) if dense.has_draws() => 1.0 + 1.0 / SINGLE_SHARE.0 as f64,
-            _ => 1.0,
-        };
+        let [own, others] = self.shares(system);
+        let share = (own + others) as f64 / others as f64;
         let (work, time) = self.measured;
         time.mul_f64(share * self.queue.work(system) as f64 / work.max(1) as f64 / threads.max(1) as f64)
     }
@@ -224,6 +224,7 @@ impl Sweep<'_> {
             }
             (swept.state, swept.strikes, swept.finds) =
                 (State::Stopped, agenda.queue.counts.clone(), agenda.queue.finds.clone());
+            swept.styles.clone_from(&agenda.queue.styles);
             swept.strikes.retain(|_, count| *count != Count::default());
             swept.avoided = agenda.dense.iter().flat_map(|dense| dense.avoider.all()).collect();
             if let Err(error) = rotation.save() {

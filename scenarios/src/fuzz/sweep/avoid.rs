@@ -1,8 +1,8 @@
 //! Keeps a loud bug from hiding the next: after a failure, dense runs leave out what it seems to need.
 //!
 //! That costs no further runs. A failure needs at most what all its runs have had, and most likely what the fewest other runs have
-//! had. If it returns without that, the guess improves. Only a return with it prolongs the pause, so a wrong guess
-//! hides nothing for long.
+//! had. If it returns without that, the guess improves. The pause grows only while nearly all runs with that part fail. A failure
+//! that most of them escape hides little, and gets no pause: that would hide more, above all if the guess is wrong.
 
 use crate::draws::Drawn;
 use crate::store::Broken;
@@ -12,6 +12,8 @@ use std::fmt;
 
 /// For how many dense runs the need of a failure is left out at first, and the factor for each run that confirms it.
 const PAUSE: (u64, u64) = (6, 4);
+/// A failure is loud if it has this many runs for each that has escaped it with the same need.
+const LOUD: u32 = 3;
 
 /// A part of a dense run. Of equally likely needs, the first is left out, which costs least.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -77,7 +79,7 @@ impl Avoider {
 
     /// What it has left out last for each failure.
     pub(super) fn all(&self) -> Vec<Avoided> {
-        self.bugs.values().map(|bug| bug.avoided.clone()).collect()
+        self.bugs.values().map(|bug| bug.avoided.clone()).filter(|avoided| avoided.pause > 0).collect()
     }
 
     /// Notes a run that `had` these parts, and these violations, the first one first. `made` dense runs are drawn by now. Returns what
@@ -101,11 +103,15 @@ impl Avoider {
         };
         let need = common.iter().min_by_key(harmless)?.clone();
         let runs = known.as_ref().map_or(1, |bug| bug.avoided.runs + 1);
-        let confirmed = known.as_ref().filter(|bug| bug.avoided.need == need);
-        let pause =
-            confirmed.map_or(PAUSE.0 * u64::from(runs), |bug| bug.avoided.pause.saturating_mul(PAUSE.1));
+        let escaped = u32::try_from(harmless(&&need)).unwrap_or(u32::MAX);
+        let confirmed = known.as_ref().filter(|bug| bug.avoided.need == need && escaped <= runs / LOUD);
+        let pause = match confirmed {
+            _ if escaped > runs => 0,
+            Some(bug) => bug.avoided.pause.max(PAUSE.0).saturating_mul(PAUSE.1),
+            None => PAUSE.0 * u64::from(runs),
+        };
         let message = known.as_ref().map_or(&first.message, |bug| &bug.avoided.message).clone();
-        let is_news = known.is_none_or(|bug| bug.avoided.need != need || made >= bug.until);
+        let is_news = pause > 0 && known.is_none_or(|bug| bug.avoided.need != need || made >= bug.until);
         let avoided = Avoided { need, law: first.invariant.clone(), message, runs, pause };
         let bug = Bug { common, avoided: avoided.clone(), until: made.saturating_add(pause) };
         self.bugs.insert(first.fingerprint.clone(), bug);
@@ -117,6 +123,23 @@ impl Avoider {
 mod tests {
     use super::*;
     use sim::rng::Stream;
+
+    fn violation(name: &str) -> Broken {
+        let broken = serde_json::json!({"invariant": name, "fingerprint": name, "at-ns": 0, "message": "", "shape": "",
+            "ids": [], "evidence": []});
+        serde_json::from_value(broken).unwrap()
+    }
+
+    #[test]
+    fn a_rare_bug_takes_nothing_from_later_runs() {
+        let (mut avoider, crash) = (Avoider::default(), Ingredient::Fault("crash".to_owned()));
+        for made in 1..40 {
+            let broken = (made % 8 == 0).then(|| violation("rare"));
+            assert_eq!(avoider.note([crash.clone()].into(), broken.as_slice(), made), None);
+            assert!(!avoider.avoids(&crash, made));
+        }
+        assert_eq!(avoider.all(), []);
+    }
 
     #[test]
     fn a_loud_bug_soon_stops_hiding_a_quiet_one() {
@@ -134,9 +157,7 @@ mod tests {
                     [("loud", 7), ("quiet", 4)].into_iter().find(|(_, need)| had.contains(&word(*need)));
                 let broken = bug.map(|(name, _)| {
                     counts.entry(name).and_modify(|count| *count += 1);
-                    let broken = serde_json::json!({"invariant": name, "fingerprint": name, "at-ns": 0, "message": "", "shape": "",
-                        "ids": [], "evidence": []});
-                    serde_json::from_value::<Broken>(broken).unwrap()
+                    violation(name)
                 });
                 avoider.note(had, broken.as_slice(), made + 1);
             }

@@ -33,9 +33,6 @@ pub(super) fn suspects(family: Family, faults: &[Fault]) -> Vec<BTreeSet<String>
     match family {
         // Their other faults only prepare the one that names them.
         Family::Clock | Family::Disk | Family::Damage => vec![names(&|fault| family_of(fault) == family)],
-        Family::Mix => {
-            kinds(faults).into_iter().map(|kind| names(&|fault| fault.inject.word() == kind)).collect()
-        }
         // Later faults come first, since the failure is often there before them.
         Family::Partition => faults.iter().rev().map(|fault| [fault.name.clone()].into()).collect(),
         // A failover's cut is hit even if it fails alone.
@@ -46,10 +43,9 @@ pub(super) fn suspects(family: Family, faults: &[Fault]) -> Vec<BTreeSet<String>
     }
 }
 
-/// The family of a strike of `family`, of which only `needed` are left.
-pub(super) fn family(family: Family, needed: &[Fault]) -> Family {
+/// The family of a strike of which only `needed` are left.
+pub(super) fn family(needed: &[Fault]) -> Family {
     match Vec::from_iter(BTreeSet::from_iter(needed.iter().map(family_of)))[..] {
-        _ if family == Family::Mix && kinds(needed).len() > 1 => family,
         [only] => only,
         _ => Family::Outage,
     }

@@ -1,9 +1,10 @@
 //! Steps of clocks. The first runs have several, since most servers survive all.
 
 use super::points::{Harm, Point};
-use super::strike::{DOWN_NS, Family, LONG_NS, MILLISECOND, SECOND, Strike};
+use super::strike::{Family, Strike};
 use super::system::{Role, System, on, without};
-use super::timed::{ELECTION_NS, in_turn};
+use super::timed::in_turn;
+use super::times::{DOWN_NS, ELECTION_NS, LONG_NS, MILLISECOND, SECOND};
 use sim::fault::{ClockStep, Inject};
 
 const DAY_S: i64 = 86_400;

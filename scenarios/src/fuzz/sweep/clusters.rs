@@ -1,10 +1,9 @@
 //! Strikes at clusters: partitions, lost leaders and shared domains. A cluster's runs are costly, so the first have several.
 
 use super::census::{Census, Counter, Until};
-use super::churn::{self, AWAY_NS};
-use super::strike::{DOWN_NS, Family, LONG_NS, RETRANSMISSION_NS, SECOND, Strike};
-use super::system::{System, on, without};
-use super::timed::{ABSENCE_NS, ELECTION_NS};
+use super::strike::{Family, Strike};
+use super::system::{REPLICAS_MIN, System, on, without};
+use super::times::{ABSENCE_NS, DOWN_NS, ELECTION_NS, LONG_NS, RETRANSMISSION_NS, SECOND};
 use crate::error::ScenarioError;
 use crate::partitions::{self, Cluster, Shape};
 use invariants::tolerances::{RETURN_OUTAGE_NS, SERVED_WITHIN_NS};
@@ -14,6 +13,8 @@ use sim::plan::{Plan, Step};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+/// Most clusters have another leader by then, which has taken some writes.
+const AWAY_NS: u64 = 12 * SECOND;
 /// A fault that outlasts the usual elections.
 const STEP_NS: u64 = 20 * SECOND;
 /// Time between two faults, so that `outages` judges each alone.
@@ -29,7 +30,7 @@ const LIGHT_PER_S: f64 = 10.0;
 const PARTIAL: [Shape; 5] = [Shape::Minority, Shape::Bridge, Shape::Deaf, Shape::Mute, Shape::Flapping];
 
 /// When the first fault begins.
-pub(super) fn start_ns(system: &System) -> u64 {
+fn start_ns(system: &System) -> u64 {
     system.at(30).max(system.plan.disk.warm_ns + ELECTED_NS)
 }
 
@@ -124,7 +125,7 @@ fn of(system: &System, cluster: &Cluster) -> Vec<Strike> {
     strikes
         .extend((0..).zip(&cluster.group.nodes).map(|(rank, last)| stale_first(system, cluster, last, rank)));
     if system.is_cluster {
-        strikes.extend(churn::all(system, cluster, start_ns(system)));
+        strikes.insert(1, caught_up(system, cluster));
         for (rank, node) in (0..).zip(cluster.group.nodes.chunks(1).rev()) {
             strikes.push(left_behind(system, cluster, node, rank));
             strikes.extend(without_names(system, cluster, node, 1 + 2 * rank));
@@ -193,6 +194,18 @@ fn lost_leaders(system: &System, cluster: &Cluster) -> Vec<Strike> {
         }
     }
     strikes
+}
+
+/// Each node in turn is cut off, catches up, and restarts from what it has stored of that.
+fn caught_up(system: &System, cluster: &Cluster) -> Strike {
+    let (nodes, rest_ns) = (&cluster.group.nodes, system.recovery_ns() + LONG_NS);
+    let turn = |strike: Strike, node: &[String]| {
+        let at_ns = start_ns(system).max(strike.over_ns + rest_ns);
+        let cut = Inject::Cut(Cut { from: node.to_vec(), to: without(nodes, node), both_ways: true });
+        strike.at(at_ns, AWAY_NS, cut).at(at_ns + AWAY_NS + rest_ns, DOWN_NS, Inject::Crash(on(node)))
+    };
+    let first = Strike::new(Family::Outage, 0, cluster.name());
+    nodes.chunks(1).take(REPLICAS_MIN).fold(first, turn).lasting().followed_by(ELECTION_NS)
 }
 
 /// `node` misses nearly all that the scenario does, and catches up. Then the others go down in turn, so that it may lead.

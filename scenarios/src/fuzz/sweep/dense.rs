@@ -1,66 +1,88 @@
-//! Dense runs: each draws its workload, the settings of its servers, and many short [faults].
-//!
-//! A cluster boots once for each set of settings. If runs share their boots, one set in three keeps the plain settings, since a
-//! snapshot can also heal a damaged replica. Some runs restart nothing, since a restart heals whatever is wrong in memory. In
-//! others, most faults hit the same node. The first run draws no options, since one such as flushing every message could hide a
-//! loss that the team's own setup has.
-//!
-//! Every second cluster that boots with small limits gets nearly all of them, since some code needs several together.
+//! Dense runs: the sweep's one random generator. Each run draws its [settings], and a [recipe] for many short [faults] from the
+//! row of its [style].
 
 mod aimed;
 mod faults;
+mod kind;
+mod recipe;
 mod rolls;
+mod settings;
 mod style;
 mod walk;
 
+pub(super) use settings::PLAIN;
+
 use super::avoid::{Avoided, Avoider, Ingredient};
 use super::census::Census;
-use super::mixes::draw;
-use super::strike::{DOWN_NS, Family, MILLISECOND, SECOND, Strike};
-use super::system::{System, on};
-use super::timed::REPLICAS_MIN;
-use crate::draws::{self, Open};
+use super::stalls;
+use super::strike::{Family, Strike};
+use super::system::{REPLICAS_MIN, System};
+use super::times::SECOND;
+use crate::draws::{self, Drawn, Open};
+use crate::error::ScenarioError;
 use crate::fuzz::journal::Entry;
 use crate::fuzz::{RunResult, Shard, causes};
 use crate::partitions::Cluster;
-use crate::{boot, describe, usual};
-use faults::{Faults, Kind};
-use sim::description::Workload;
+use crate::{describe, usual};
+use faults::Faults;
+use kind::Kind;
+use recipe::{Allowed, Recipe};
 use sim::fault::{Fault, Inject};
 use sim::plan::Plan;
 use sim::rng::Stream;
 use sim::stack::{Choice, Stack};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use style::{Style, Subject};
+use style::{Load, OPERATIONS, Order, Style, Subject, Target, Trigger, Turns};
 
 /// The number of dense runs before a cluster's calls are counted, and before the other strikes at a server with further operations.
 pub(super) const OPENING: u64 = 22;
 pub(super) const SINGLE_OPENING: u64 = 16;
-/// The number of those that have the plain settings of servers, and so share the first boot.
-pub(super) const PLAIN: u64 = 2;
-/// The least and the most runs that share the next settings. A boot costs about as much as three of a run's restarts.
-const SHARING: (u64, u64) = (4, 32);
-/// The runs that end with a power loss of all nodes. The first has little else, so that its result comes soon.
-const BLACKOUTS: [u64; 2] = [0, 4];
+/// The setting with the names of the styles that are off.
+pub(super) const SKIPPED: &str = "workload.skip-styles";
 /// The time that a restart or an election is taken to need. A client of the scenario's may have less time, down to the first.
 const BEAT_NS: (u64, u64) = (SECOND / 2, 3 * SECOND / 2);
-/// The faults of a run take this many beats. Beside a client of the scenario's, they take its time up to the second limit.
-const SPAN: (u64, u64) = (16, 60 * SECOND);
+/// Beside a client of the scenario's, faults take its time, but at least half of their beats, and at most this long.
+const OWN_SPAN_NS: u64 = 60 * SECOND;
+/// A style with no more beats than this is as short for every system.
+const SHORT_BEATS: u64 = 4;
 /// Time for a drawn workload to make its topics.
 const SET_UP_NS: u64 = SECOND / 2;
 /// The time that a failover is taken to need, if it couldn't be timed.
 const FAILOVER_NS: u64 = 5 * SECOND;
-/// The setting with the operations of built-in clients, each of which reaches a mark of its name.
-const OPERATIONS: &str = "workload.operations";
-const OPTIONS: &str = "workload.options";
-/// The end of the setting with a role's small limits.
-const LIMITS: &str = ".limits";
+
+/// What a scenario leaves to its dense runs.
+#[derive(Clone)]
+pub(super) struct Given<'a> {
+    pub(super) open: Open,
+    /// The value of [`SKIPPED`].
+    pub(super) skipped: String,
+    /// The faults that `fuzz` gives a seed, if the sweep has them only in some runs.
+    pub(super) plain_faults: Option<&'a (dyn Fn(u64) -> Vec<Fault> + Sync)>,
+}
+
+impl Given<'_> {
+    /// # Errors
+    /// If it skips a style that there isn't.
+    pub(super) fn check(&self) -> Result<(), ScenarioError> {
+        let names = Vec::from_iter(Style::all().map(|style| style.name));
+        self.skipped.split_whitespace().find(|name| !names.contains(name)).map_or(Ok(()), |name| {
+            let reason = format!("there is no style `{name}`, only {}", names.join(", "));
+            Err(ScenarioError::Set { argument: format!("{SKIPPED}={}", self.skipped), reason })
+        })
+    }
+
+    /// Whether runs of `system` get the load that suits their style.
+    fn sets_load(&self, system: &System) -> bool {
+        self.open.has_load && system.plan.workload.steps.is_empty()
+    }
+}
 
 /// Draws the dense runs of a sweep.
 pub(super) struct Dense<'a> {
     stack: &'a dyn Stack,
-    open: Open,
+    given: Given<'a>,
+    turns: Turns,
     clusters: Vec<Cluster>,
     /// The fact that shows an answer, and its mean distance, if the run without faults had enough of them.
     answers: Option<(&'static str, u64)>,
@@ -80,15 +102,16 @@ struct Pace {
 }
 
 impl<'a> Dense<'a> {
+    /// `None` if `system` has nothing to strike, or no style is left for it. `census` is of its run without faults.
     pub(super) fn new(
         stack: &'a dyn Stack,
-        mut open: Open,
-        clusters: Vec<Cluster>,
+        mut given: Given<'a>,
+        (system, clusters): (&System, &[Cluster]),
         census: &Census,
         shard: Shard,
-    ) -> Self {
+    ) -> Option<Self> {
         // Clients that make operations without being told, as those of an adapter do, have shown all that they can make.
-        for choice in &mut open.choices {
+        for choice in &mut given.open.choices {
             if let Choice::SomeOf { setting, words } = choice
                 && setting == OPERATIONS
                 && words.iter().any(|word| census.marks.contains(word))
@@ -96,105 +119,141 @@ impl<'a> Dense<'a> {
                 words.retain(|word| census.marks.contains(word));
             }
         }
-        Self {
-            stack,
-            open,
-            clusters,
-            answers: census.answers,
-            shard,
-            failover_ns: None,
-            made: 0,
-            avoider: Avoider::default(),
-        }
-    }
-
-    /// Whether its runs differ in more than their faults.
-    pub(super) fn has_draws(&self) -> bool {
-        !self.open.choices.is_empty()
+        let subject = match &system.roles[..] {
+            [] => return None,
+            _ if !quorums(clusters).is_empty() => Subject::Quorum,
+            [role] if role.nodes.len() == 1 && !role.files.is_empty() && !given.open.choices.is_empty() => {
+                Subject::Store
+            }
+            _ => Subject::Other,
+        };
+        let draws_load =
+            given.sets_load(system) && system.plan.workload.clients > 0 && !given.open.choices.is_empty();
+        let turns = Turns::new(subject, |style| {
+            !given.skipped.split_whitespace().any(|name| name == style.name)
+                && (style.order != Order::Plain || given.plain_faults.is_some())
+                && (!style.is_only_load() || draws_load)
+        })?;
+        let (clusters, answers, avoider) = (clusters.to_vec(), census.answers, Avoider::default());
+        Some(Self { stack, given, turns, clusters, answers, shard, failover_ns: None, made: 0, avoider })
     }
 
     /// Whether its runs have operations or limits that no other run of the sweep has.
     pub(super) fn has_own_operations(&self) -> bool {
-        self.open.choices.iter().any(|choice| matches!(choice, Choice::SomeOf { .. }))
+        self.given.open.choices.iter().any(|choice| matches!(choice, Choice::SomeOf { .. }))
     }
 
     pub(super) fn next(&mut self, system: &System) -> Strike {
-        let (seed, number) = (system.plan.seed, self.shard.batch_index(self.made));
-        let mut rng = Stream::named(seed, &format!("sweep/dense/{number}"));
-        let workload_seed = rng.next_u64();
-        let groups = self.clusters.iter().map(|cluster| &cluster.group.nodes);
-        let quorums = Vec::from_iter(groups.filter(|nodes| nodes.len() >= REPLICAS_MIN));
-        let subject = match &system.roles[..] {
-            _ if !quorums.is_empty() => Subject::Quorum,
-            [role] if role.nodes.len() == 1 && !role.files.is_empty() => Subject::Store,
-            _ => Subject::Other,
-        };
-        let style = Style::of(self.made, subject);
-        let mut plan = self.drawn(system, number, style, workload_seed);
-        let members = rng.pick(&quorums).map_or(&[][..], |nodes| nodes);
-        let from_ns = plan.disk.warm_ns + if system.is_harness() { 0 } else { SET_UP_NS };
-        let Pace { beat_ns, failover_ns, span_ns } = self.pace(system, style, number, from_ns);
+        let ((style, turn), number) = (self.turns.after(self.made), self.shard.batch_index(self.made));
+        let mut rng = Stream::named(system.plan.seed, &format!("sweep/dense/{number}"));
+        let set = settings::set_after(self.made).map(|set| (set, self.shard.batch_index(set)));
+        let draw = settings::Draw { system, stack: self.stack, open: &self.given.open, number, set };
+        let mut plan = draw.plan(style, &|drawn| self.avoids(&Ingredient::Drawn(drawn.clone())));
+        let from_ns = begin(&mut plan, system, style);
+        let Pace { beat_ns, failover_ns, span_ns } = self.pace(system, style, from_ns);
         let (own_per_s, load) = (system.plan.workload.rate_per_s, &mut plan.workload);
-        if self.sets_load(system) {
+        if self.given.sets_load(system) {
             load.rate_per_s =
                 style.rate_per_s(own_per_s, load.rate_per_s, failover_ns as f64 / SECOND as f64);
         }
-        let rarer = if load.clients > 0 { own_per_s / load.rate_per_s } else { 1.0 };
+        let rate_per_s = (load.clients > 0).then_some(load.rate_per_s);
+        let rarer = rate_per_s.map_or(1.0, |rate_per_s| own_per_s / rate_per_s);
         rolls::add(&mut plan, number, [from_ns, from_ns + span_ns]);
-        let plan = Arc::new(plan);
+        let operations = self.operations(&plan);
+        let recipe = self.recipe(system, (style, turn), beat_ns, !operations.is_empty(), &mut rng);
+        let mut strike = Strike::new(Family::Dense, 0, "")
+            .on(Arc::new(plan))
+            .of_recipe(style.name, recipe.words(rate_per_s));
+        if let Some(faults) = self.given.plain_faults.filter(|_| style.order == Order::Plain) {
+            let is_free = |fault: &Fault| !ingredients(&fault.inject, system).any(|part| self.avoids(&part));
+            strike = faults(rng.next_u64() >> 32).into_iter().filter(is_free).fold(strike, Strike::and);
+        } else if recipe.kinds.is_empty() {
+            strike.over_ns = from_ns + span_ns;
+        }
+        let members = rng.pick(&quorums(&self.clusters)).map_or(&[][..], |nodes| *nodes);
         let mut faults = Faults {
             dense: self,
             system,
-            strike: Strike::new(Family::Dense, 0, "").on(plan.clone()),
-            beat_ns: beat_ns * draw(&[2, 3, 4, 6], &mut rng) / 4,
+            recipe: &recipe,
+            strike,
             failover_ns,
             favourite: None,
             span_ns: [from_ns, from_ns + span_ns],
             answers: self.answers.map(|(word, gap_ns)| (word, (gap_ns as f64 * rarer) as u64)),
             rng,
         };
-        match number {
-            0 => faults.add_bursts(&[Kind::Pause, Kind::SlowDisk]),
-            _ => faults.add_all(style, style.turn(self.made, subject), members, &self.operations(&plan)),
-        }
-        let blackout = Inject::PowerLoss(on(&system.nodes()));
-        if BLACKOUTS.contains(&number) && !self.avoids(&blackout, system) {
-            faults.add(faults.strike.over_ns.max(from_ns + span_ns), MILLISECOND, DOWN_NS, blackout);
-        }
+        faults.add_all(members, &operations);
         let mut strike = faults.strike.into_series();
-        if !self.avoider.avoids(&Ingredient::Fault("stall".to_owned()), self.made) {
-            strike = super::stalls::mixed(strike, system, number, from_ns);
+        if draw.has_stalls() && !self.avoids(&Ingredient::Fault("stall".to_owned())) {
+            strike = stalls::beside(strike, system, number, from_ns);
         }
         self.made += 1;
         strike
     }
 
-    fn sets_load(&self, system: &System) -> bool {
-        self.open.has_load && system.plan.workload.steps.is_empty()
+    /// Draws a recipe that fits `system`, and leaves out what its failures seem to need.
+    fn recipe(
+        &self,
+        system: &System,
+        (style, turn): (&'static Style, usize),
+        beat_ns: u64,
+        has_operations: bool,
+        rng: &mut Stream,
+    ) -> Recipe {
+        let (nodes, has_leader) = (system.nodes().len(), self.led().next().is_some());
+        let has_files = system.roles.iter().any(|role| !role.files.is_empty());
+        let kind = |kind: Kind| {
+            !self.avoids_kind(kind)
+                && (!kind.hits_links() || nodes + system.drivers().len() > 1)
+                && (!kind.hits_disks() || has_files)
+                && (kind != Kind::FullDisk || !self.avoids_kind(Kind::Crash))
+                // Antithesis changes clocks only on request.
+                && (kind != Kind::Clock || !system.is_harness())
+        };
+        let target = |target| match target {
+            Target::Any => true,
+            Target::Same | Target::Several => nodes > 1,
+            Target::Leader => has_leader,
+        };
+        let trigger = |trigger| match trigger {
+            Trigger::Operations => has_operations,
+            Trigger::Elections => has_leader,
+            Trigger::End => !self.avoids_kind(Kind::PowerLoss) && !self.avoids_shared(Kind::PowerLoss),
+            Trigger::Calls | Trigger::RareCalls | Trigger::CatchUps => true,
+        };
+        Recipe::draw(style, turn, beat_ns, &Allowed { kind: &kind, target: &target, trigger: &trigger }, rng)
     }
 
-    /// The times of run `number`, whose faults begin at `from_ns`.
-    fn pace(&self, system: &System, style: Style, number: u64, from_ns: u64) -> Pace {
+    /// The clusters whose leaders are known.
+    fn led(&self) -> impl Iterator<Item = &Cluster> {
+        self.clusters.iter().filter(|cluster| cluster.names_leader())
+    }
+
+    /// The times of a run whose faults begin at `from_ns`.
+    fn pace(&self, system: &System, style: &Style, from_ns: u64) -> Pace {
         let failover_ns = self.failover_ns.unwrap_or(if self.clusters.is_empty() { 0 } else { FAILOVER_NS });
-        // A client of the scenario's keeps its own pace.
-        let is_own = system.plan.workload.clients == 0;
+        // A client of the scenario's keeps its own pace, unless faults are to outlast long timeouts.
+        let is_own = system.plan.workload.clients == 0 && (style.stretch <= 1.0 || system.is_harness());
         let beat_ns = match is_own {
             true => (system.plan.disk.warm_ns / 2).clamp(BEAT_NS.0, BEAT_NS.1),
-            false => (BEAT_NS.1 as f64 * style.stretch()) as u64,
+            false => (BEAT_NS.1 as f64 * style.stretch) as u64,
         };
-        let span_ns = match style {
-            _ if number == 0 => 4 * beat_ns,
-            _ if system.is_harness() => super::harness::drive_ns(&system.plan),
-            _ if is_own => system.at(85).saturating_sub(from_ns).clamp(4 * beat_ns, SPAN.1),
-            // These are long, and need their low load.
-            Style::Walk | Style::Relay if self.sets_load(system) => walk::STEPS * failover_ns,
-            Style::Calls | Style::Restarts if self.sets_load(system) => 2 * SPAN.0 * beat_ns,
-            _ => SPAN.0 * beat_ns,
+        let span_ns = match style.load {
+            _ if style.beats <= SHORT_BEATS => style.beats * beat_ns,
+            _ if system.is_harness() => system.drive_ns(),
+            _ if is_own => {
+                system.at(85).saturating_sub(from_ns).clamp(style.beats / 2 * beat_ns, OWN_SPAN_NS)
+            }
+            // Long runs need their low load.
+            _ if !self.given.sets_load(system) => style.beats.min(style::BURSTS.beats) * beat_ns,
+            Load::PerFailover(_) => style.beats * failover_ns,
+            _ => style.beats * beat_ns,
         };
-        Pace { beat_ns, failover_ns: failover_ns.min(span_ns / 4), span_ns }
+        let failover_ns = if style.beats <= SHORT_BEATS { failover_ns } else { failover_ns.min(span_ns / 4) };
+        Pace { beat_ns, failover_ns, span_ns }
     }
 
-    /// The operations that the built-in clients of `plan` make.
+    /// The operations that the built-in clients of `plan` make. Each reaches a mark of its name.
     fn operations(&self, plan: &Plan) -> Vec<String> {
         let made =
             Vec::from_iter(plan.settings.get(OPERATIONS).iter().flat_map(|words| words.split_whitespace()));
@@ -205,61 +264,18 @@ impl<'a> Dense<'a> {
         known.filter(|word| made.contains(&word.as_str()) || made == ["all"]).collect()
     }
 
-    /// The plan of run `number` without its faults.
-    fn drawn(&self, system: &System, number: u64, style: Style, workload_seed: u64) -> Plan {
-        let (mut plan, mut open) = (system.plan.clone(), self.open.clone());
-        (open.wide, open.small) = match style {
-            // Kills at calls can only hit the code that runs, and with little data each of its steps is hit more often.
-            Style::Calls => (vec![OPERATIONS.to_owned()], Some("workload.keys")),
-            // The one write that a walk has left without a quorum must not be overwritten.
-            Style::Walk | Style::Relay => (Vec::new(), Some("workload.writes-per-key")),
-            // Options decide what is kept in files.
-            Style::Restarts => (vec![OPTIONS.to_owned()], Some("workload.writes-per-key")),
-            _ => (Vec::new(), None),
-        };
-        let has_boot = plan.boot().is_some();
-        let is_late = |name: &str| !has_boot || name == "load" || boot::is_late(&system.plan, name);
-        // Small limits hide bugs too: a snapshot heals what a damaged log would pass on. So one set in three is plain.
-        let servers = servers(self.made).filter(|set| set % 3 != 1);
-        open.choices.retain(|choice| servers.is_some() || is_late(draws::name(choice)));
-        // Some code needs several small limits together, as a snapshot that is sent to a member does.
-        if servers.is_some_and(|set| set % 3 == 0) {
-            let limits = open.choices.iter().map(draws::name).filter(|name| name.ends_with(LIMITS));
-            open.wide.extend(limits.map(str::to_owned));
-        }
-        // The first power loss tests the user's own setup, which an option such as `flush` would cure.
-        // An adapter makes all its operations unless some are drawn.
-        let narrows = if *system.description.workload == Workload::ADAPTER { OPERATIONS } else { OPTIONS };
-        open.choices.retain(|choice| number != BLACKOUTS[0] || draws::name(choice) != narrows);
-        let stream = |name: &str| {
-            let set = self.shard.batch_index(servers.unwrap_or(0));
-            let owner = if is_late(name) { format!("dense/{number}") } else { format!("servers/{set}") };
-            Stream::named(system.plan.seed, &format!("sweep/{owner}/{name}"))
-        };
-        let is_avoided =
-            |drawn: &draws::Drawn| self.avoider.avoids(&Ingredient::Drawn(drawn.clone()), self.made);
-        open.draw(&mut plan, self.stack, &stream, &is_avoided);
-        if open.has_load && is_late(sim::boot::SEED) {
-            plan.settings.entry(sim::boot::SEED.to_owned()).or_insert((workload_seed >> 32).to_string());
-        }
-        let is_driver = |role: &sim::description::Role| role.ends && !role.is_awaited;
-        if system.description.roles.iter().any(is_driver) && is_late(sim::boot::ENTROPY) {
-            plan.settings.entry(sim::boot::ENTROPY.to_owned()).or_insert((workload_seed >> 32).to_string());
-        }
-        // A harness has made what it needs, and ends its load itself.
-        if system.is_harness() {
-            return plan;
-        }
-        plan.disk.warm_ns += SET_UP_NS;
-        // Its faults decide how long it lasts, unless the scenario has times of its own.
-        if plan.faults.is_empty() && plan.workload.steps.is_empty() && plan.workload.clients > 0 {
-            plan.duration_ns = plan.disk.warm_ns;
-        }
-        plan
+    /// Whether the next run does without this `part`, because of a failure.
+    fn avoids(&self, part: &Ingredient) -> bool {
+        self.avoider.avoids(part, self.made)
     }
 
-    fn avoids(&self, inject: &Inject, system: &System) -> bool {
-        ingredients(inject, system).any(|part| self.avoider.avoids(&part, self.made))
+    fn avoids_kind(&self, kind: Kind) -> bool {
+        self.avoids(&Ingredient::Fault(kind.word().to_owned()))
+    }
+
+    /// Whether a failure has shown that this `kind` must not hit all nodes at once.
+    fn avoids_shared(&self, kind: Kind) -> bool {
+        self.avoids(&Ingredient::SharedFault(kind.word().to_owned()))
     }
 
     /// Notes the run of `strike`. Returns what is left out from now on, if that is news.
@@ -272,24 +288,40 @@ impl<'a> Dense<'a> {
         let faults =
             added.filter(|fault| fault.start_ns <= until_ns && entry.faults.happened.contains(&fault.name));
         let mut had = BTreeSet::from_iter(faults.flat_map(|fault| ingredients(&fault.inject, system)));
-        had.extend(draws::drawn(&plan, self.stack).into_iter().map(Ingredient::Drawn));
-        had.retain(|part| match part {
-            Ingredient::Drawn(drawn) => {
-                self.open.choices.iter().any(|choice| draws::name(choice) == drawn.setting)
-            }
-            _ => true,
-        });
+        let is_open =
+            |drawn: &Drawn| self.given.open.choices.iter().any(|choice| draws::name(choice) == drawn.setting);
+        had.extend(draws::drawn(&plan, self.stack).into_iter().filter(is_open).map(Ingredient::Drawn));
+        let varied = settings::variations(system).into_iter().filter_map(|variation| variation.drawn());
+        had.extend(varied.filter(|drawn| plan.settings.contains_key(&drawn.setting)).map(Ingredient::Drawn));
         self.avoider.note(had, &broken, self.made)
     }
 }
 
-/// The number of the servers' settings that the dense run after `made` others has; `None` for the plain ones.
-fn servers(made: u64) -> Option<u64> {
-    let mut left = made.checked_sub(PLAIN)?;
-    (0..).find(|set| {
-        let runs = (SHARING.0 << (set / 4).min(8)).min(SHARING.1);
-        left.checked_sub(runs).map(|rest| left = rest).is_none()
-    })
+/// The members of each cluster that can spare one.
+fn quorums(clusters: &[Cluster]) -> Vec<&[String]> {
+    clusters
+        .iter()
+        .map(|cluster| &cluster.group.nodes[..])
+        .filter(|nodes| nodes.len() >= REPLICAS_MIN)
+        .collect()
+}
+
+/// Gives `plan` the times of a run in this `style`, and returns when its faults begin.
+fn begin(plan: &mut Plan, system: &System, style: &Style) -> u64 {
+    // A harness has made what it needs, and ends its load itself.
+    if system.is_harness() {
+        return plan.disk.warm_ns;
+    }
+    plan.disk.warm_ns += SET_UP_NS;
+    // Its faults decide how long it lasts, unless the scenario has times of its own.
+    if plan.faults.is_empty()
+        && plan.workload.steps.is_empty()
+        && plan.workload.clients > 0
+        && style.order != Order::Plain
+    {
+        plan.duration_ns = plan.disk.warm_ns;
+    }
+    plan.disk.warm_ns + SET_UP_NS
 }
 
 fn ingredients(inject: &Inject, system: &System) -> impl Iterator<Item = Ingredient> {
@@ -298,21 +330,11 @@ fn ingredients(inject: &Inject, system: &System) -> impl Iterator<Item = Ingredi
     is_shared.then(|| Ingredient::SharedFault(kind.clone())).into_iter().chain([Ingredient::Fault(kind)])
 }
 
-/// The `faults` of a dense run and what `plan` has drawn, in a few lines.
-pub(super) fn words(plan: &Plan, faults: &[&Fault], stack: &dyn Stack) -> Vec<String> {
+/// The `faults` of a dense run, its recipe, and what `plan` has drawn, in a few lines.
+pub(super) fn words(strike: &Strike, plan: &Plan, faults: &[&Fault], stack: &dyn Stack) -> Vec<String> {
     let mut lines = vec![describe::kinds(faults.iter().copied())];
+    lines.extend(strike.recipe.iter().map(|(_, words)| words.clone()));
     let changed = usual::changed(plan, stack);
     lines.extend(changed.iter().map(|changed| format!("with {} = {}", changed.name, changed.value)));
     lines
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn ever_more_runs_share_the_settings_of_servers() {
-        let sets = [0, 1, 2, 5, 6, 17, 18, 25, 26].map(servers);
-        assert_eq!(sets, [None, None, Some(0), Some(0), Some(1), Some(3), Some(4), Some(4), Some(5)]);
-    }
 }

@@ -8,19 +8,11 @@ use super::{State, Sweep, Swept, blame};
 use crate::error::ScenarioError;
 use crate::fuzz::RunResult;
 use crate::partitions::Cluster;
-use sim::description::Workload;
 use sim::fault::{Group, Inject};
 use sim::plan::Plan;
 
 /// The number of its runs without a time limit.
 const RUNS: u64 = 40;
-
-/// How long the drivers of `plan` are started.
-pub(super) fn drive_ns(plan: &Plan) -> u64 {
-    let (name, default) = Workload::DRIVE_FOR;
-    let length_ns = sim::duration_text::parse(plan.settings.get(name).map_or(default, String::as_str));
-    length_ns.unwrap_or(0).max(super::strike::SECOND)
-}
 
 impl Sweep<'_> {
     /// `census` is of its run without faults.

@@ -6,8 +6,9 @@
 
 use super::census::{Counter, Until};
 use super::clusters::{ELECTED_NS, QUIET_PER_S, lighter};
-use super::strike::{Family, SECOND, Strike};
+use super::strike::{Family, Strike};
 use super::system::{System, on};
+use super::times::{Pace, SECOND};
 use crate::error::ScenarioError;
 use crate::partitions::{Cluster, Shape};
 use sim::fault::{After, Cause, Inject, Trigger, WHERE_IT_HAPPENED};
@@ -23,15 +24,6 @@ const LATER_RANKS: u32 = 4;
 pub(super) const OPENING_RANK: u32 = 2;
 /// The most faults of a chain. More would save little, and make a failure harder to read.
 const CHAIN_FAULTS: usize = 24;
-
-/// The most time from each start or end of a fault to the next.
-#[derive(Clone, Copy)]
-pub(super) struct Pace {
-    /// During a fault: all clusters replace a leader that is cut off, and serve again.
-    pub(super) fault_ns: u64,
-    /// Between faults: a node starts.
-    pub(super) calm_ns: u64,
-}
 
 impl Pace {
     /// That of a `system` with this failover, whose first start took `started_ns`. `None` if it doesn't fail over quickly.

@@ -1,11 +1,12 @@
 //! The jobs with which a sweep begins.
 
-use super::hurry::{self, OPENING_RANK, Pace};
+use super::hurry::{self, OPENING_RANK};
 use super::points::{self, Point};
 use super::queue::{Job, Queue};
 use super::strike::Strike;
 use super::system::System;
-use super::{clocks, clusters, mixes, stalls, timed};
+use super::times::Pace;
+use super::{clocks, clusters, series, stalls, timed};
 use crate::partitions::Cluster;
 
 /// The jobs that need no earlier result. `cold` are the strikes of the first start.
@@ -17,9 +18,8 @@ pub(super) fn first_jobs(
     pace: Option<Pace>,
 ) -> Queue {
     let mut queue = Queue::new(system.is_cluster);
-    let (mut of_clusters, mut timed, mut mixes) =
-        (clusters::all(system, clusters), timed::all(system), mixes::all(system));
-    let long = of_clusters.iter_mut().chain(&mut timed).chain(&mut mixes);
+    let (mut of_clusters, mut timed) = (clusters::all(system, clusters), timed::all(system));
+    let long = of_clusters.iter_mut().chain(&mut timed);
     let mut chains = pace.map(|pace| hurry::chains(system, long, pace)).unwrap_or_default();
     let second = of_clusters.len().min(1);
     of_clusters.splice(second..second, timed::blackouts(system));
@@ -35,9 +35,9 @@ pub(super) fn first_jobs(
         chains,
         timed,
         clocks::all(system, points),
-        mixes,
         cold,
         points::steady(system, points),
+        series::spread(system, points),
         stalls::all(system),
     ];
     others.into_iter().flatten().for_each(|strike| queue.add(Job::Strike(strike)));

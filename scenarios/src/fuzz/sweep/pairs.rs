@@ -1,20 +1,20 @@
 //! What follows a strike: second ones while a node recovers and at other points, or a longer run that shows whether it recovers.
 
 use super::census::{self, Census};
+use super::first_start;
 use super::points::{self, Harm, Point};
 use super::queue::Job;
 use super::series;
-use super::shards::Dealer;
-use super::strike::{Family, SECOND, Strike};
+use super::shards::{COUNTS_MAX, Dealer};
+use super::strike::{Family, Strike};
 use super::system::System;
+use super::times::SECOND;
 use crate::fuzz::RunResult;
 use crate::fuzz::journal::Entry;
 use sim::coverage::{Moment, Step};
 use sim::history::NodeIndex;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// For how many strikes of one kind on one role the calls are counted again. Recoveries differ with what they find.
-pub(super) const COUNTS_MAX: u32 = 3;
 /// A second strike comes within this time after the first is over.
 pub(super) const SOON_NS: u64 = 10 * SECOND;
 /// A node that doesn't answer anybody counts as recovering for this time.
@@ -115,7 +115,7 @@ impl Pairs {
     /// The strikes that follow `first`, whose run counted `census`.
     pub(super) fn seconds(&self, system: &System, first: &Strike, census: &Census) -> Seconds {
         if first.family == Family::FirstStart {
-            return vec![(None, points::first_start(system, census))];
+            return vec![(None, first_start::all(system, census))];
         }
         if census.has_failed && first.family != Family::Partition {
             return Vec::new();

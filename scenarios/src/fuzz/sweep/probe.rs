@@ -2,8 +2,8 @@
 
 use super::census::{Census, Counter, Until};
 use super::clusters::Question;
-use super::strike::SECOND;
 use super::system::System;
+use super::times::SECOND;
 use crate::boot;
 use crate::error::ScenarioError;
 use crate::partitions::Cluster;

@@ -2,7 +2,7 @@
 
 use super::strike::{Family, Strike};
 use super::system::System;
-use super::{Count, Find};
+use super::{Count, Find, StyleCount};
 use crate::fuzz::journal::Entry;
 use crate::fuzz::{RunResult, causes};
 use crate::sandbox::Cut;
@@ -25,7 +25,6 @@ impl Job {
 /// How long a family waits after a turn, which grows with the rank of its strike. Those that have found most known bugs of public servers wait least.
 fn pause(family: Family, is_cluster: bool) -> u64 {
     match family {
-        Family::Mix if is_cluster => 1,
         Family::Recovery if is_cluster => 2,
         Family::Clock if is_cluster => 4,
         Family::Clock | Family::Outage | Family::CrashSeries | Family::Dense => 2,
@@ -84,6 +83,7 @@ pub(super) struct Queue {
     /// By the fingerprint of a check, the words with which it has failed.
     details: BTreeMap<String, BTreeSet<String>>,
     pub(super) counts: BTreeMap<Family, Count>,
+    pub(super) styles: BTreeMap<String, StyleCount>,
     pub(super) finds: Vec<Find>,
 }
 
@@ -173,6 +173,10 @@ impl Queue {
         let has_failed = entry.result.has_failed();
         // The first run of a prolonged strike is counted already.
         let new = u64::from(!strike.is_prolonged());
+        if let Some((style, _)) = strike.recipe {
+            let count = self.styles.entry(style.to_owned()).or_default();
+            (count.runs, count.failed) = (count.runs + new, count.failed + u64::from(has_failed));
+        }
         if family != strike.family {
             let [from, to] = [strike.family, family].map(|family| *self.counts.entry(family).or_default());
             let moved = 1 - new;

@@ -3,8 +3,9 @@
 //! The first strike changes the run, so later ones hit the same call of a similar piece of work, or nothing.
 
 use super::points::{Harm, Point};
-use super::strike::{Family, MILLISECOND, SECOND, Strike};
+use super::strike::{Family, Strike};
 use super::system::{System, on};
+use super::times::{MILLISECOND, SECOND};
 use sim::fault::Inject;
 
 /// How long a node is down at each strike.

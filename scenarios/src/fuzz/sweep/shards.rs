@@ -1,7 +1,6 @@
 //! Deals the jobs of a sweep to shards, and merges their results.
 
 use super::journal::{self, Content, Header};
-use super::pairs::COUNTS_MAX;
 use super::queue::Job;
 use super::{Outcome, State, Swept};
 use crate::error::ScenarioError;
@@ -11,6 +10,9 @@ use crate::store::Store;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
+
+/// For how many strikes of one kind on one role the calls are counted again. Recoveries differ with what they find.
+pub(super) const COUNTS_MAX: u32 = 3;
 
 /// Deals jobs in turn. What follows a kind of strike is tried once, so one shard gets the first strikes of each kind.
 #[derive(Default)]
@@ -154,6 +156,10 @@ impl Swept {
             count.missed += more.missed;
             count.errors += more.errors;
             count.capped += more.capped;
+        }
+        for (style, more) in &other.styles {
+            let count = self.styles.entry(style.clone()).or_default();
+            (count.runs, count.failed) = (count.runs + more.runs, count.failed + more.failed);
         }
         let known = BTreeSet::from_iter(self.finds.iter().map(|find| (find.family, find.message.clone())));
         self.finds.extend(

@@ -4,12 +4,9 @@ use super::strike::{Family, Strike};
 use super::system::System;
 use sim::fault::stalls::{KEY, MODES};
 use sim::fault::{Inject, Stall};
-use sim::rng::Stream;
 
 /// The strikes with stalls alone. Each chooses other sites.
 const STRIKES: u32 = 20;
-/// The share of dense runs that have stalls beside their other faults.
-const DENSE_SHARE: f64 = 0.25;
 
 /// The nodes of the roles that aren't exempt.
 fn nodes(system: &System) -> Vec<String> {
@@ -39,11 +36,9 @@ pub(super) fn all(system: &System) -> Vec<Strike> {
     (0..STRIKES).filter(|_| is_open(system) && start_ns < system.plan.duration_ns).map(strike).collect()
 }
 
-/// The dense run `number`, perhaps with stalls from `from_ns` on. It keeps the boot of the others, so it has no probes.
-pub(super) fn mixed(strike: Strike, system: &System, number: u64, from_ns: u64) -> Strike {
-    let is_drawn =
-        Stream::named(system.plan.seed, &format!("sweep/dense/{number}/stalls")).chance(DENSE_SHARE);
-    if !is_open(system) || !is_drawn || number < super::dense::PLAIN || strike.over_ns <= from_ns {
+/// The dense run `number` with stalls from `from_ns` on.
+pub(super) fn beside(strike: Strike, system: &System, number: u64, from_ns: u64) -> Strike {
+    if !is_open(system) || strike.over_ns <= from_ns {
         return strike;
     }
     let length_ns = strike.over_ns - from_ns;

@@ -1,9 +1,8 @@
 //! A strike: the faults that one run adds to the plan.
 
 use super::census;
-use super::hurry::Pace;
-use super::system::System;
-use super::timed::REPLICAS_MIN;
+use super::system::{REPLICAS_MIN, System};
+use super::times::{MILLISECOND, Pace, SECOND};
 use crate::fuzz::RunResult;
 use crate::retime::{retime, span};
 use invariants::tolerances::{FAILOVER_OUTAGE_NS, SERVED_WITHIN_NS};
@@ -16,17 +15,6 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-pub(super) const MILLISECOND: u64 = 1_000_000;
-pub(super) const SECOND: u64 = 1_000 * MILLISECOND;
-
-/// How long a struck node is down.
-pub(super) const DOWN_NS: u64 = SECOND;
-/// An outage in which replicas notice that one is gone, and fall behind.
-pub(super) const LONG_NS: u64 = 4 * SECOND;
-/// The longest pause of TCP between two retransmissions.
-pub(super) const RETRANSMISSION_NS: u64 = 120 * SECOND;
-/// Time after a commit of names at which that has surely happened.
-pub(super) const COMMITTED_NS: u64 = 100 * MILLISECOND;
 /// The load goes on for at least this time after a strike, so that requests show what it did.
 const AFTER_NS: u64 = 2 * SECOND;
 /// The same if that was too short to decide whether the system recovers.
@@ -67,7 +55,7 @@ pub enum Family {
     Recovery,
     /// A second strike at another point.
     Pair,
-    /// Several random faults that overlap or follow each other.
+    /// Several random faults. Only stored sweeps of earlier versions have it.
     Mix,
     /// Cuts among the replicas of a cluster.
     Partition,
@@ -127,6 +115,9 @@ pub(super) struct Strike {
     /// The strikes that it has one after another, if it is a chain.
     #[serde(skip)]
     pub(super) parts: Vec<Self>,
+    /// The style of a dense run, and its recipe in words.
+    #[serde(skip)]
+    pub(super) recipe: Option<(&'static str, String)>,
     /// The plan that it adds its faults to, if that isn't the system's.
     #[serde(skip)]
     base: Option<Arc<Plan>>,
@@ -152,6 +143,7 @@ impl Strike {
             after_ns,
             owed_ns: 0,
             parts: Vec::new(),
+            recipe: None,
             base: None,
         }
     }
@@ -159,6 +151,10 @@ impl Strike {
     /// Makes it a strike at `plan`, in place of the system's.
     pub(super) fn on(self, plan: Arc<Plan>) -> Self {
         Self { base: Some(plan), ..self }
+    }
+
+    pub(super) fn of_recipe(self, style: &'static str, words: String) -> Self {
+        Self { recipe: Some((style, words)), ..self }
     }
 
     /// Adds `number` to the name of its last fault, which then draws other random numbers than in other strikes.
@@ -317,6 +313,12 @@ impl Strike {
         self.with(fault, [end_ns, end_ns], Vec::new())
     }
 
+    /// Adds a fault that a scenario has drawn.
+    pub(super) fn and(self, fault: Fault) -> Self {
+        let times_ns = [fault.start_ns, fault.end_ns];
+        self.with(Fault { name: format!("-{}", fault.name), ..fault }, times_ns, Vec::new())
+    }
+
     fn with(mut self, fault: Fault, [at_ns, end_ns]: [u64; 2], hit: Vec<String>) -> Self {
         self.down = if fault.inject.restarts() { hit } else { Vec::new() };
         self.faults.push(fault);
@@ -401,7 +403,7 @@ impl Strike {
         // TCP's pauses double, so what a cut has dropped may be sent again long after its end.
         let is_cut = |fault: &Fault| matches!(fault.inject, Inject::Cut(_) | Inject::Flap(_));
         plan.network.drain_after_retransmissions |= system.is_cluster && plan.faults.iter().any(is_cut);
-        if self.family == Family::Stall {
+        if self.faults.iter().any(|fault| matches!(fault.inject, Inject::Stall(_))) {
             crate::planner::stalls::prepare(&mut plan);
         }
         let excused = self.excused(system);

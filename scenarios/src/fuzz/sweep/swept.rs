@@ -31,6 +31,9 @@ pub struct Swept {
     pub roles: Vec<String>,
     /// The strikes of each family that has any.
     pub strikes: BTreeMap<Family, Count>,
+    /// The dense runs of each style that has any.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub styles: BTreeMap<String, StyleCount>,
     /// The first strike of each family for each way to fail. Different bugs may break a law in the same way.
     pub finds: Vec<Find>,
     /// Number of runs that an earlier command has made.
@@ -116,6 +119,16 @@ pub struct Count {
     pub capped: u64,
 }
 
+/// Numbers of the dense runs of a style.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct StyleCount {
+    /// All that were made.
+    pub runs: u64,
+    /// Those that failed.
+    pub failed: u64,
+}
+
 fn is_zero(count: &u64) -> bool {
     *count == 0
 }
@@ -131,6 +144,7 @@ impl Swept {
             is_undecided: false,
             roles: Vec::new(),
             strikes: BTreeMap::new(),
+            styles: BTreeMap::new(),
             finds: Vec::new(),
             continued: 0,
             changed: None,

@@ -2,9 +2,9 @@
 
 use super::census::Census;
 use super::files;
-use super::strike::{MILLISECOND, SECOND};
+use super::times::{MILLISECOND, SECOND};
 use sim::description::{self, Kind};
-use sim::fault::On;
+use sim::fault::{GracefulStop, Inject, On};
 use sim::fs::FileSystem;
 use sim::history::NodeIndex;
 use sim::plan::{NodePlan, Plan};
@@ -14,6 +14,10 @@ use std::collections::BTreeMap;
 
 /// The least and the most time that a node is given to serve again, before its next strike.
 const RECOVERY_NS: (u64, u64) = (SECOND, 4 * SECOND);
+/// The usual time that a supervisor gives a program to stop.
+const GRACE_NS: u64 = 10 * SECOND;
+/// With fewer replicas, no majority is left to repair damage.
+pub(super) const REPLICAS_MIN: usize = 3;
 /// Only this many nodes of a role are struck one by one.
 const NODES_MAX: usize = 5;
 
@@ -86,6 +90,14 @@ impl System {
         self.description.workload.work == description::Work::Harness
     }
 
+    /// How long the drivers of a harness are started.
+    pub(super) fn drive_ns(&self) -> u64 {
+        let (name, default) = description::Workload::DRIVE_FOR;
+        let length_ns =
+            sim::duration_text::parse(self.plan.settings.get(name).map_or(default, String::as_str));
+        length_ns.unwrap_or(0).max(SECOND)
+    }
+
     /// The nodes that drive a harness, unless they are exempt from faults of the network.
     pub(super) fn drivers(&self) -> Vec<String> {
         let is_open = |role: &&description::Role| {
@@ -131,6 +143,10 @@ impl System {
 
 pub(super) fn on(nodes: &[String]) -> On {
     On { nodes: nodes.to_vec() }
+}
+
+pub(super) fn stop(nodes: &[String]) -> Inject {
+    Inject::GracefulStop(GracefulStop { nodes: nodes.to_vec(), grace_ns: GRACE_NS })
 }
 
 pub(super) fn without(all: &[String], some: &[String]) -> Vec<String> {

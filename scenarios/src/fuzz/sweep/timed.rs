@@ -1,19 +1,12 @@
 //! Strikes at a time: outages, failing disks and damaged files.
 
 use super::files;
-use super::strike::{COMMITTED_NS, DOWN_NS, Family, LONG_NS, SECOND, Strike};
-use super::system::{Role, System, on, without};
-use sim::fault::{Cut, Damage, Delay, FileDamage, GracefulStop, Inject, OnChance};
+use super::strike::{Family, Strike};
+use super::system::{REPLICAS_MIN, Role, System, on, stop, without};
+use super::times::{ABSENCE_NS, COMMITTED_NS, DOWN_NS, ELECTION_NS, LONG_NS, SECOND};
+use sim::fault::{Cut, Damage, Delay, FileDamage, Inject, OnChance};
 use sim::stack::PROGRAMS;
 
-/// An outage in which most clusters elect another leader.
-pub(super) const ELECTION_NS: u64 = 10 * SECOND;
-/// An outage that outlasts sessions, retries and the slowest failovers.
-pub(super) const ABSENCE_NS: u64 = 50 * SECOND;
-/// The usual time that a supervisor gives a program to stop.
-const GRACE_NS: u64 = 10 * SECOND;
-/// With fewer replicas, no majority is left to repair damage.
-pub(super) const REPLICAS_MIN: usize = 3;
 /// The ways to damage a file, and where. Its newest data is the likeliest to be still in use.
 const DAMAGES: [(FileDamage, f64); 8] = [
     (FileDamage::Flip, 0.5),
@@ -49,10 +42,6 @@ pub(super) fn all(system: &System) -> Vec<Strike> {
         }
     }
     strikes
-}
-
-pub(super) fn stop(nodes: &[String]) -> Inject {
-    Inject::GracefulStop(GracefulStop { nodes: nodes.to_vec(), grace_ns: GRACE_NS })
 }
 
 /// `strike` with a fault for each node of `role`, one after the other. One of them is the leader.

@@ -14,6 +14,18 @@ pub(super) const SETTINGS: &[Setting] = &[
         &["sweeps", "true", "false"],
     ),
     Setting {
+        name: "workload.skip-styles",
+        why: "the styles of dense runs that a sweep leaves out, separated by spaces",
+        default: "",
+        kind: SettingKind::Text,
+    },
+    Setting {
+        name: "workload.plain-faults",
+        why: "set by hogwash for a compose file: the faults that a sweep has only in its dense runs of the style `plain`",
+        default: "",
+        kind: SettingKind::Text,
+    },
+    Setting {
         name: boot::SEED,
         why: "the seed of the clients' requests and of `{draw:seed}`, in place of the run's",
         default: "0",
@@ -27,7 +39,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     },
     Setting {
         name: boot::SHARED_SEED,
-        why: "set by hogwash, so that the seeds of a pipeline share a boot: the seed of all but the faults and the workload",
+        why: "set by hogwash, so that the seeds of a pipeline or the dense runs of a sweep share a boot: the seed of all but the faults and the workload",
         default: "0",
         kind: SettingKind::Number { least: 0, most: u32::MAX as u64 },
     },

@@ -1,13 +1,13 @@
-//! Faults that wait for a moment which a random time would seldom hit: a system call, or an operation of the clients.
+//! Faults that wait for a moment which a random time would seldom hit: a system call, an operation of the clients, or an election.
 //!
 //! Faults that wait for operations let a rare one, such as a compaction or a change of members, meet a fault as often as a
-//! write does. Rare calls are those of a snapshot or of a log's truncation. In some runs, the disk is full from such a call on,
-//! and the node is then restarted. Runs that kill at calls use nearly all operations, since a kill can only interrupt code that
-//! runs.
+//! write does. Rare calls are those of a snapshot or of a log's truncation.
 
-use super::faults::{Faults, Kind};
-use crate::fuzz::sweep::mixes::draw;
-use crate::fuzz::sweep::strike::{MILLISECOND, SECOND};
+use super::faults::Faults;
+use super::kind::Kind;
+use super::recipe::draw;
+use super::style;
+use crate::fuzz::sweep::times::{MILLISECOND, SECOND};
 use sim::fault::{After, Call, Cause, RARE_CALL, Sequence, Trigger, WHERE_IT_HAPPENED};
 
 /// The calls at which a node is killed while it recovers.
@@ -33,6 +33,10 @@ const RESTART_NS: u64 = SECOND / 2;
 const RARE_CALLS: u64 = 200;
 /// About how many faults of a run wait for operations.
 const AT_OPERATIONS: usize = 6;
+/// How soon after an operation has begun a node changes a file for it.
+const WORKS_NS: u64 = 100 * MILLISECOND;
+/// How many faults of a run wait for elections.
+const AT_ELECTIONS: u64 = 3;
 
 impl Faults<'_> {
     /// From a quarter of a millisecond to `most_ms`, with each order of magnitude as likely as the next.
@@ -63,50 +67,52 @@ impl Faults<'_> {
 
     /// Kills a node of `role` while it starts, if one does from `from_ns` on.
     pub(super) fn kill_in_recovery(&mut self, kind: Kind, role: &str, from_ns: u64) {
-        let (name, within_ns) = (draw(&RECOVERY_CALLS, &mut self.rng), 2 * self.beat_ns);
+        let (name, within_ns) = (draw(&RECOVERY_CALLS, &mut self.rng), 2 * self.recipe.beat_ns);
         let sequence =
             Sequence { first: Cause::Boot(role.to_owned()), then: self.call(name, role), within_ns };
         // A trigger knows only the first call of its kind.
         let delay_ns = if self.rng.chance(0.5) { self.soon_ns(32) } else { 0 };
-        let span_ns = [from_ns, from_ns + self.beat_ns + within_ns];
+        let span_ns = [from_ns, from_ns + self.recipe.beat_ns + within_ns];
         self.kill_after(kind, Cause::Sequence(Box::new(sequence)), delay_ns, span_ns);
     }
 
-    /// Adds `count` faults at rare calls, such as those of a snapshot, of a log's truncation or of its last file's deletion. They are
-    /// `kills`, or else the disk is full from that call on, and the node is then restarted, as a program may need that.
+    /// Adds a fault of `kind` on `node`, `delay_ns` after an `event` between two times.
+    fn add_after(&mut self, kind: Kind, node: &str, (event, delay_ns): (&Cause, u64), span_ns: [u64; 2]) {
+        for (kind, later_ns, length_ns) in self.parts(kind) {
+            let after = After { event: event.clone(), delay_ns: delay_ns + later_ns, length_ns };
+            // The restart after a full disk must not be cut off.
+            let (inject, span_ns) =
+                (self.inject(kind, &[node.to_owned()]), [span_ns[0], span_ns[1] + later_ns]);
+            self.strike = self.strike.clone().within(span_ns, after, inject);
+        }
+    }
+
+    /// Adds `count` faults at rare calls: `kills`, or a full disk if the recipe has that.
     pub(super) fn add_at_rare_calls(&mut self, kills: &[Kind], count: u64) {
-        let fills = self.rng.chance(0.25) && !self.avoids(Kind::FullDisk);
         let ((role, _), mut nth) = (self.victim(0), 0);
         for _ in (0..count).filter(|_| !kills.is_empty()) {
             nth += self.rng.below(1..2 * RARE_CALLS / count);
             let event = Cause::from(Trigger { event: self.call(RARE_CALL, &role), nth, every: false });
-            let (mut kill, mut delay_ns) = (draw(kills, &mut self.rng), 0);
-            if fills {
-                let length_ns = self.about(&[2, 20, 100]);
-                let inject = self.inject(Kind::FullDisk, &[WHERE_IT_HAPPENED.to_owned()]);
-                let after = After { event: event.clone(), delay_ns, length_ns };
-                let [from_ns, until_ns] = self.span_ns;
-                self.strike = self.strike.clone().within([from_ns, until_ns], after, inject);
-                (kill, delay_ns) = (Kind::Crash, length_ns + self.about(&[10, 50]));
+            if self.recipe.kinds.contains(&Kind::FullDisk) {
+                self.add_after(Kind::FullDisk, WHERE_IT_HAPPENED, (&event, 0), self.span_ns);
+            } else {
+                let kill = draw(kills, &mut self.rng);
+                self.kill_after(kill, event, 0, self.span_ns);
             }
-            self.kill_after(kill, event, delay_ns, self.span_ns);
         }
     }
 
-    /// One kill at a call after the other. If it `has_stops`, some come between, since they leave other files behind. In half of the
-    /// runs, every second kill waits for a rare call.
-    pub(super) fn add_calls(&mut self, kills: &[Kind], has_stops: bool) {
-        let mut slot_ns = SLOT_NS.max(self.failover_ns / 2).next_multiple_of(MILLISECOND);
-        if self.rng.chance(0.5) {
-            slot_ns *= 2;
-            self.add_at_rare_calls(kills, ((self.span_ns[1] - self.span_ns[0]) / slot_ns).clamp(4, 16));
-        }
+    /// One kill at a call after the other. Stops come between, if the recipe has them, since they leave other files behind. Returns
+    /// for how many kills at rare calls it has left time.
+    pub(super) fn add_calls(&mut self, kills: &[Kind]) -> u64 {
+        let slots = 1 + u64::from(self.recipe.has(style::Trigger::RareCalls));
+        let slot_ns = slots * SLOT_NS.max(self.failover_ns / 2).next_multiple_of(MILLISECOND);
         let [mut at_ns, end_ns] = self.span_ns;
         while at_ns < end_ns {
             let ((role, victim), kill) = (self.victim(at_ns), draw(kills, &mut self.rng));
-            if has_stops && self.rng.chance(0.25) {
-                let (length_ns, inject) = (RESTART_NS, self.inject(Kind::Stop, &[victim]));
-                self.add(at_ns, MILLISECOND, length_ns, inject);
+            if self.recipe.kinds.contains(&Kind::Stop) && self.rng.chance(0.25) {
+                let inject = self.inject(Kind::Stop, &[victim]);
+                self.add_within([at_ns, 0], MILLISECOND, RESTART_NS, inject);
             } else {
                 // The many calls of the restart are over before the next kill waits, or they would get most kills.
                 self.kill_at_call(kill, &role, [at_ns, at_ns + slot_ns - RESTART_NS]);
@@ -116,21 +122,70 @@ impl Faults<'_> {
             }
             at_ns += slot_ns;
         }
+        ((end_ns - self.span_ns[0]) / slot_ns).clamp(4, 16)
     }
 
-    /// Faults of these `kinds` shortly after clients have begun one of their `operations`. A rare one gets as many as a frequent one.
-    pub(super) fn add_at_operations(&mut self, operations: &[String], kinds: &[Kind]) {
-        let mut deck = operations.to_vec();
-        self.rng.shuffle(&mut deck);
+    /// A time in the first two thirds of the faults' time.
+    fn early_ns(&mut self) -> u64 {
         let [start_ns, end_ns] = self.span_ns;
-        for operation in deck.into_iter().cycle().take(AT_OPERATIONS).filter(|_| !kinds.is_empty()) {
-            let from_ns =
-                self.rng.below(start_ns..end_ns - (end_ns - start_ns) / 3) / MILLISECOND * MILLISECOND;
+        self.rng.below(start_ns..end_ns - (end_ns - start_ns) / 3) / MILLISECOND * MILLISECOND
+    }
+
+    /// Faults shortly after clients have begun one of their `operations`. A rare one gets as many as a frequent one.
+    ///
+    /// For each, a further fault hits the node that makes or renames a file just then. Few operations do that, and a fault that
+    /// never happens costs nothing.
+    pub(super) fn add_at_operations(&mut self, operations: &[String]) {
+        let (mut deck, kinds) = (operations.to_vec(), &self.recipe.kinds);
+        self.rng.shuffle(&mut deck);
+        for operation in deck.iter().cycle().take(AT_OPERATIONS).filter(|_| !kinds.is_empty()) {
+            let (from_ns, delay_ns) = (self.early_ns(), self.soon_ns(256));
             let (kind, (_, victim)) = (draw(kinds, &mut self.rng), self.victim(from_ns));
-            let (delay_ns, length_ns) = (self.soon_ns(256), self.length_ns(kind));
-            let after = After { event: Cause::Mark(operation), delay_ns, length_ns };
-            let inject = self.inject(kind, &[victim]);
-            self.strike = self.strike.clone().within([from_ns, end_ns], after, inject);
+            self.add_after(
+                kind,
+                &victim,
+                (&Cause::Mark(operation.clone()), delay_ns),
+                [from_ns, self.span_ns[1]],
+            );
+        }
+        let kinds = self.kinds_of_nodes();
+        for (operation, name) in
+            deck.iter().flat_map(|operation| ["create", "rename"].map(|name| (operation, name)))
+        {
+            let Some(kind) = self.rng.pick(&kinds).copied() else { return };
+            let (from_ns, (role, _)) = (self.early_ns(), self.victim(0));
+            let sequence = Sequence {
+                first: Cause::Mark(operation.clone()),
+                then: self.call(name, &role),
+                within_ns: WORKS_NS,
+            };
+            self.add_after(
+                kind,
+                WHERE_IT_HAPPENED,
+                (&Cause::Sequence(Box::new(sequence)), 0),
+                [from_ns, self.span_ns[1]],
+            );
+        }
+    }
+
+    /// The kinds of the recipe that can hit the node on which something has happened.
+    fn kinds_of_nodes(&self) -> Vec<Kind> {
+        self.recipe.kinds.iter().copied().filter(|kind| !kind.hits_links()).collect()
+    }
+
+    /// Faults on a node that has just begun to lead.
+    pub(super) fn add_at_elections(&mut self) {
+        let kinds = self.kinds_of_nodes();
+        let roles = Vec::from_iter(self.dense.led().map(|cluster| cluster.roles()));
+        for _ in (0..AT_ELECTIONS).filter(|_| !kinds.is_empty()) {
+            let Some(roles) = self.rng.pick(&roles).cloned() else { return };
+            let (kind, delay_ns, from_ns) = (draw(&kinds, &mut self.rng), self.soon_ns(256), self.early_ns());
+            self.add_after(
+                kind,
+                WHERE_IT_HAPPENED,
+                (&Cause::Lead(roles), delay_ns),
+                [from_ns, self.span_ns[1]],
+            );
         }
     }
 }

@@ -1,83 +1,39 @@
-//! The faults of a dense run: many short ones of a few kinds, mostly in bursts.
+//! The faults of a dense run, as its recipe has them.
 //!
 //! A burst waits for an answered request, and is dropped if none comes soon. So faults pause while nothing is answered.
 
 use super::Dense;
-use super::style::Style;
-use crate::fuzz::sweep::avoid::Ingredient;
-use crate::fuzz::sweep::mixes::draw;
-use crate::fuzz::sweep::strike::{DOWN_NS, MILLISECOND, SECOND, Strike};
-use crate::fuzz::sweep::system::{System, on, without};
-use crate::fuzz::sweep::timed::stop;
+use super::kind::Kind;
+use super::recipe::{Recipe, draw};
+use super::style::{Order, Target, Trigger};
+use crate::fuzz::sweep::strike::Strike;
+use crate::fuzz::sweep::system::{System, on, stop, without};
+use crate::fuzz::sweep::times::{DOWN_NS, MILLISECOND, SECOND};
 use sim::description::Workload;
-use sim::fault::{After, Cause, Cut, Delay, Inject, Links, SlowDisk};
+use sim::fault::{After, Cause, ClockStep, Cut, Delay, Inject, Links, SlowDisk};
 use sim::rng::Stream;
 
 /// Time for a leader to be known.
 const LED_NS: u64 = 3 * SECOND;
 /// Bursts go on without restarts after this many. One restart of a JVM costs as much CPU time as ten other faults.
 const RESTARTS_MOST: u64 = 10;
-/// The share of walks and bursts that are rough, and the kills at rare calls that these get. A rough walk also disturbs catching up.
-const ROUGH_SHARE: f64 = 0.4;
+/// The kills at rare calls that a walk or bursts get.
 const RARE_KILLS: u64 = 4;
 /// The share of faults of links that also hit those to a harness's drivers. In the others, a lone member still gets requests.
 const DRIVERS_SHARE: f64 = 0.3;
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Kind {
-    Crash,
-    PowerLoss,
-    Stop,
-    Pause,
-    StuckDisk,
-    SlowDisk,
-    FullDisk,
-    Isolate,
-    CutOneLink,
-    Clog,
-    Delay,
-}
-
-use Kind as K;
-
-const KILLS: [Kind; 2] = [K::Crash, K::PowerLoss];
-/// The kinds that keep a node from taking part.
-const ABSENCES: [Kind; 5] = [K::Crash, K::PowerLoss, K::Stop, K::Pause, K::Isolate];
-/// The kinds with which a node starts anew.
-const RESTARTS: [Kind; 3] = [K::Crash, K::PowerLoss, K::Stop];
 /// The fewest restarts of two kinds that have each order of three.
 const SEQUENCE: usize = 10;
-/// The kinds that restart nothing.
-const OF_NODES: [Kind; 4] = [K::Pause, K::Pause, K::StuckDisk, K::SlowDisk];
-const OF_LINKS: [Kind; 5] = [K::Isolate, K::Isolate, K::CutOneLink, K::Clog, K::Delay];
-
-impl Kind {
-    fn word(self) -> &'static str {
-        match self {
-            K::Crash => "crash",
-            K::PowerLoss => "power-loss",
-            K::Stop => "graceful-stop",
-            K::Pause => "pause",
-            K::StuckDisk => "stuck-disk",
-            K::SlowDisk => "slow-disk",
-            K::FullDisk => "full-disk",
-            K::Isolate | K::CutOneLink => "cut",
-            K::Clog => "clog",
-            K::Delay => "delay",
-        }
-    }
-}
+const CLOCK_STEPS_S: [i64; 6] = [-300, -20, -5, 20, 300, 2 * 86_400];
 
 /// The faults of a dense run, while they are drawn.
 pub(super) struct Faults<'a> {
     pub(super) dense: &'a Dense<'a>,
     pub(super) system: &'a System,
+    pub(super) recipe: &'a Recipe,
     pub(super) strike: Strike,
-    /// The unit of its times.
-    pub(super) beat_ns: u64,
     /// How long the cluster needs to serve again without its leader.
     pub(super) failover_ns: u64,
-    /// A node, with its role, that most faults hit. Some bugs need one node to fail again and again.
+    /// The node of [`Target::Same`], with its role, once it is drawn.
     pub(super) favourite: Option<(String, String)>,
     /// When its first and its last burst may begin.
     pub(super) span_ns: [u64; 2],
@@ -87,20 +43,35 @@ pub(super) struct Faults<'a> {
 }
 
 impl Faults<'_> {
-    /// Adds the faults of a run in this `style`, which has had `turn` runs before. A walk needs `members`, and clients make these `operations`.
-    pub(super) fn add_all(&mut self, style: Style, turn: usize, members: &[String], operations: &[String]) {
-        let fits_sequence = self.slot_ns() >= 2 * self.beat_ns && !self.avoids(K::Stop);
-        match (style, self.in_turn(&RESTARTS, turn), self.in_turn(&KILLS, turn)) {
-            (Style::Relay, Some(kind), _) => self.add_relay(members, kind),
-            (Style::Restarts, _, Some(kill)) if fits_sequence => self.add_restarts(kill),
-            (Style::Relay, ..) => self.add_drawn(Style::Walk, members, operations),
-            _ => self.add_drawn(style, members, operations),
+    /// Adds all faults. A walk needs `members`, and clients make these `operations`.
+    pub(super) fn add_all(&mut self, members: &[String], operations: &[String]) {
+        let (recipe, kills) = (self.recipe, self.recipe.kills());
+        let mut rare_kills = RARE_KILLS;
+        match (recipe.style.order, &recipe.kinds[..]) {
+            (_, []) => {}
+            (Order::Relay, [kind]) => self.add_relay(members, *kind),
+            (Order::Walk, _) => self.add_walk(members),
+            (Order::Sequence, [kill, Kind::Stop]) if self.slot_ns() >= 2 * recipe.beat_ns => {
+                self.add_restarts(*kill)
+            }
+            (Order::Calls, _) if !kills.is_empty() => rare_kills = self.add_calls(&kills),
+            _ => self.add_bursts(),
         }
-    }
-
-    /// The one of `kinds` whose turn it is. Costly clusters get few runs, so chance would often leave one out.
-    fn in_turn(&self, kinds: &[Kind], turn: usize) -> Option<Kind> {
-        kinds.iter().copied().filter(|kind| !self.avoids(*kind)).cycle().nth(turn)
+        if recipe.has(Trigger::RareCalls) || recipe.has(Trigger::CatchUps) {
+            self.add_at_rare_calls(&kills, rare_kills);
+        }
+        if recipe.has(Trigger::Operations) {
+            self.add_at_operations(operations);
+        }
+        if recipe.has(Trigger::Elections) {
+            self.add_at_elections();
+        }
+        if recipe.has(Trigger::End) {
+            // It may have to wait for a failover, since the faults before it can end a leader's term.
+            let (at_ns, all) =
+                (self.strike.over_ns.max(self.span_ns[1]), Inject::PowerLoss(on(&self.system.nodes())));
+            self.add_within([at_ns, self.failover_ns], MILLISECOND, DOWN_NS, all);
+        }
     }
 
     /// The time from one restart of a sequence to the next.
@@ -110,59 +81,14 @@ impl Faults<'_> {
 
     /// Restarts one node again and again, so that each order of three stops and `kill`s occurs.
     fn add_restarts(&mut self, kill: Kind) {
-        let ((_, node), slot_ns) = (self.victim(0), self.slot_ns());
+        let ((_, node), slot_ns) = (self.any_node(), self.slot_ns());
         for (step, kind) in (0..).zip(sequence(kill, &mut self.rng)) {
             let inject = self.inject(kind, std::slice::from_ref(&node));
             // A stop that isn't done by the fault's end becomes a kill.
-            let length_ns = self.jittered(slot_ns, if kind == K::Stop { &[50] } else { &[5, 10, 20] });
+            let length_ns = self.jittered(slot_ns, if kind == Kind::Stop { &[50] } else { &[5, 10, 20] });
             self.strike = self.strike.clone().at(self.span_ns[0] + step * slot_ns, length_ns, inject);
         }
         self.strike = self.strike.clone().followed_by(slot_ns);
-    }
-
-    /// Adds faults of a few drawn kinds.
-    fn add_drawn(&mut self, style: Style, members: &[String], operations: &[String]) {
-        let kinds = self.kinds(style);
-        let victim = self.victim(0);
-        self.favourite = self.rng.chance(0.4).then_some(victim);
-        let kills = Vec::from_iter(kinds.iter().copied().filter(|kind| KILLS.contains(kind)));
-        let is_rough = self.rng.chance(ROUGH_SHARE);
-        match style {
-            Style::Walk if !kinds.is_empty() => {
-                self.add_walk(members, &kinds, is_rough);
-                return self.add_at_rare_calls(if is_rough { &kills } else { &[] }, RARE_KILLS);
-            }
-            Style::Calls if !kills.is_empty() => self.add_calls(&kills, kinds.contains(&K::Stop)),
-            _ => {
-                self.add_at_rare_calls(if is_rough { &kills } else { &[] }, RARE_KILLS);
-                self.add_bursts(&kinds);
-            }
-        }
-        self.add_at_operations(operations, &kinds);
-    }
-
-    /// A few kinds. With all kinds in each run, one would hide what another finds. So some runs restart nothing, since a restart
-    /// heals whatever is wrong in memory.
-    fn kinds(&mut self, style: Style) -> Vec<Kind> {
-        let mut others = OF_NODES.to_vec();
-        others
-            .extend(OF_LINKS.iter().filter(|_| self.system.nodes().len() + self.system.drivers().len() > 1));
-        others.retain(|kind| style != Style::Walk || ABSENCES.contains(kind));
-        let (mut kills, mut stops) = (KILLS.to_vec(), vec![K::Stop]);
-        for kinds in [&mut others, &mut kills, &mut stops] {
-            kinds.retain(|kind| !self.avoids(*kind));
-            self.rng.shuffle(kinds);
-        }
-        let restarts = style == Style::Calls || self.rng.chance(0.75);
-        kills.truncate(if restarts { draw(&[1, 2], &mut self.rng) } else { 0 });
-        stops.truncate((restarts && self.rng.chance(0.7)).into());
-        others.truncate(match style {
-            Style::Calls => 0,
-            _ if kills.is_empty() => draw(&[2, 3, 4], &mut self.rng),
-            Style::Walk => draw(&[0, 0, 1, 2], &mut self.rng),
-            _ => draw(&[0, 1, 2, 2, 3, 4], &mut self.rng),
-        });
-        [kills, stops, others].concat()
     }
 
     /// A time of about one of these `percents` of `unit_ns`.
@@ -173,34 +99,31 @@ impl Faults<'_> {
 
     /// The same of a beat.
     pub(super) fn about(&mut self, percents: &[u64]) -> u64 {
-        self.jittered(self.beat_ns, percents)
+        self.jittered(self.recipe.beat_ns, percents)
     }
 
-    /// Whether this `kind` is left out because of a failure.
-    pub(super) fn avoids(&self, kind: Kind) -> bool {
-        self.dense.avoider.avoids(&Ingredient::Fault(kind.word().to_owned()), self.dense.made)
+    /// The faults that make one of `kind`, each with its delay and its length.
+    pub(super) fn parts(&mut self, kind: Kind) -> Vec<(Kind, u64, u64)> {
+        let length_ns = self.about(match kind {
+            Kind::FullDisk => &[2, 20, 100],
+            Kind::Crash | Kind::PowerLoss => &[2, 10, 50, 200],
+            _ => &[20, 100, 200, 400],
+        });
+        let restart = (kind == Kind::FullDisk)
+            .then(|| (Kind::Crash, length_ns + self.about(&[10, 50]), self.about(&[2, 10])));
+        [(kind, 0, length_ns)].into_iter().chain(restart).collect()
     }
 
-    /// Whether a failure has shown that this `kind` must not hit all nodes at once.
-    pub(super) fn avoids_shared(&self, kind: Kind) -> bool {
-        self.dense.avoider.avoids(&Ingredient::SharedFault(kind.word().to_owned()), self.dense.made)
-    }
-
-    pub(super) fn length_ns(&mut self, kind: Kind) -> u64 {
-        self.about(if KILLS.contains(&kind) { &[2, 10, 50, 200] } else { &[20, 100, 200, 400] })
-    }
-
-    pub(super) fn add_bursts(&mut self, kinds: &[Kind]) {
-        let (mut at_ns, aimed) = (self.span_ns[0], draw(&[0.0, 0.3, 0.7], &mut self.rng));
-        let mut kinds = kinds.to_vec();
+    fn add_bursts(&mut self) {
+        let (mut at_ns, mut kinds) = (self.span_ns[0], self.recipe.kinds.clone());
         while at_ns < self.span_ns[1] && !kinds.is_empty() {
             let (mut kind, mut victim, mut delay_ns) =
                 (draw(&kinds, &mut self.rng), self.victim(at_ns), MILLISECOND);
             for _ in 0..draw(&[1, 2, 2, 3, 4], &mut self.rng) {
-                self.add_one(kind, &victim, [at_ns, delay_ns], aimed);
+                self.add_one(kind, &victim, [at_ns, delay_ns]);
                 delay_ns += self.about(&[1, 10, 30]);
                 // A second kill of a node that is down would be wasted.
-                if self.rng.chance(0.5) || KILLS.contains(&kind) {
+                if self.rng.chance(0.5) || kind.kills() {
                     victim = self.victim(at_ns);
                 }
                 if self.rng.chance(0.5) {
@@ -209,70 +132,86 @@ impl Faults<'_> {
             }
             at_ns += delay_ns + self.about(&[25, 50, 100, 200]);
             if self.strike.restarts() >= RESTARTS_MOST {
-                kinds.retain(|kind| !KILLS.contains(kind) && *kind != K::Stop);
+                kinds.retain(|kind| !kind.restarts());
             }
         }
+    }
+
+    /// A role, and one of its nodes.
+    fn any_node(&mut self) -> (String, String) {
+        let nodes =
+            self.system.roles.iter().flat_map(|role| role.nodes.iter().map(|node| (&role.name, node)));
+        let (role, node) = draw(&Vec::from_iter(nodes), &mut self.rng);
+        (role.clone(), node.clone())
     }
 
     /// A role, and one of its nodes or its leader.
     pub(super) fn victim(&mut self, at_ns: u64) -> (String, String) {
-        if let Some(favourite) = self.favourite.clone().filter(|_| self.rng.chance(0.6)) {
-            return favourite;
+        let (role, node) = self.any_node();
+        if self.recipe.target == Target::Same && self.rng.chance(0.6) {
+            return self.favourite.get_or_insert((role, node)).clone();
         }
-        let nodes =
-            self.system.roles.iter().flat_map(|role| role.nodes.iter().map(|node| (&role.name, node)));
-        let (role, node) = draw(&Vec::from_iter(nodes), &mut self.rng);
-        let cluster = self
-            .dense
-            .clusters
-            .iter()
-            .find(|cluster| cluster.names_leader() && cluster.group.roles.contains(role));
-        let leader = cluster.filter(|_| at_ns > self.span_ns[0] + LED_NS && self.rng.chance(0.3));
-        (role.clone(), leader.map_or(node.clone(), |cluster| cluster.member(0)))
+        let share = if self.recipe.target == Target::Leader { 0.8 } else { 0.25 };
+        let cluster = self.dense.led().find(|cluster| cluster.group.roles.contains(&role));
+        let leader = cluster.filter(|_| at_ns > self.span_ns[0] + LED_NS && self.rng.chance(share));
+        (role, leader.map_or(node, |cluster| cluster.member(0)))
     }
 
-    /// Adds a fault of `kind` to the burst at `at_ns`. With the probability `aimed`, a kill is one at a system call, or has one follow.
-    fn add_one(
-        &mut self,
-        kind: Kind,
-        (role, victim): &(String, String),
-        [at_ns, delay_ns]: [u64; 2],
-        aimed: f64,
-    ) {
-        let is_kill = KILLS.contains(&kind);
-        let length_ns = self.length_ns(kind);
-        let shared = self.inject(kind, &self.system.nodes());
-        let is_shared = is_kill && self.rng.chance(0.08) && !self.dense.avoids(&shared, self.system);
-        let inject = if is_shared { shared } else { self.inject(kind, std::slice::from_ref(victim)) };
-        if !is_kill || is_shared || !self.rng.chance(aimed) {
-            self.add(at_ns, delay_ns, length_ns, inject);
-        } else if self.rng.chance(0.5) {
-            self.add(at_ns, delay_ns, length_ns, inject);
-            self.kill_in_recovery(kind, role, at_ns + delay_ns + length_ns);
-        } else {
-            self.kill_at_call(kind, role, [at_ns + delay_ns, at_ns + delay_ns + self.beat_ns]);
-        }
-    }
-
-    /// Adds a fault that begins `delay_ns` after the first answer from `at_ns` on. It is cut off soon after the last burst.
-    pub(super) fn add(&mut self, at_ns: u64, delay_ns: u64, length_ns: u64, inject: Inject) {
-        let length_ns = length_ns.min((self.span_ns[1] + self.beat_ns).saturating_sub(at_ns).max(DOWN_NS));
-        self.strike = match self.answers {
-            // Most commands are over within milliseconds.
-            _ if self.system.is_harness() => {
-                let delay_ns = delay_ns - MILLISECOND.min(delay_ns) + self.soon_ns(64);
-                let after =
-                    After { event: Cause::Mark(Workload::DRIVER_RUNS.to_owned()), delay_ns, length_ns };
-                let end_ns = (at_ns + self.beat_ns + delay_ns + length_ns).next_multiple_of(MILLISECOND);
-                self.strike.clone().within([at_ns, end_ns], after, inject)
-            }
-            Some((word, gap_ns)) => {
-                let after = After { event: Cause::Fact(word.to_owned()), delay_ns, length_ns };
-                let wait_ns = (self.beat_ns / 2).max(6 * gap_ns).next_multiple_of(MILLISECOND);
-                self.strike.clone().within([at_ns, at_ns + wait_ns + delay_ns + length_ns], after, inject)
-            }
-            None => self.strike.clone().at(at_ns + delay_ns, length_ns, inject),
+    /// The nodes that a fault of `kind` hits, if they are more than its `victim`.
+    fn several(&mut self, kind: Kind, victim: &str) -> Option<Vec<String>> {
+        let share = match self.recipe.target {
+            _ if kind.hits_links() || kind == Kind::FullDisk => 0.0,
+            Target::Several => 0.4,
+            _ if kind.kills() => 0.08,
+            _ => 0.0,
         };
+        let mut nodes = self.system.nodes();
+        if self.recipe.target == Target::Several && self.rng.chance(0.5) {
+            nodes.retain(|node| node != victim);
+        }
+        (self.rng.chance(share) && nodes.len() > 1 && !self.dense.avoids_shared(kind)).then_some(nodes)
+    }
+
+    /// Adds a fault of `kind` to the burst at `at_ns`. A kill may be one at a system call, or have one follow.
+    fn add_one(&mut self, kind: Kind, (role, victim): &(String, String), [at_ns, delay_ns]: [u64; 2]) {
+        let several = self.several(kind, victim);
+        let is_aimed =
+            kind.kills() && several.is_none() && self.recipe.has(Trigger::Calls) && self.rng.chance(0.5);
+        if is_aimed && self.rng.chance(0.5) {
+            return self.kill_at_call(kind, role, [at_ns + delay_ns, at_ns + delay_ns + self.recipe.beat_ns]);
+        }
+        let nodes = several.unwrap_or_else(|| vec![victim.clone()]);
+        // It is cut off soon after the last burst.
+        let most_ns = (self.span_ns[1] + self.recipe.beat_ns).saturating_sub(at_ns).max(DOWN_NS);
+        for (kind, later_ns, length_ns) in self.parts(kind) {
+            let (inject, length_ns) = (self.inject(kind, &nodes), length_ns.min(most_ns));
+            self.add_within([at_ns, 0], delay_ns + later_ns, length_ns, inject);
+            if is_aimed {
+                self.kill_in_recovery(kind, role, at_ns + delay_ns + length_ns);
+            }
+        }
+    }
+
+    /// Adds a fault that begins `delay_ns` after the first answer from `at_ns` on. It waits for that for at least `wait_ns`.
+    pub(super) fn add_within(
+        &mut self,
+        [at_ns, wait_ns]: [u64; 2],
+        mut delay_ns: u64,
+        length_ns: u64,
+        inject: Inject,
+    ) {
+        let (event, usual_ns) = match self.answers {
+            _ if self.system.is_harness() => {
+                // Most commands are over within milliseconds.
+                delay_ns = delay_ns.saturating_sub(MILLISECOND) + self.soon_ns(64);
+                (Cause::Mark(Workload::DRIVER_RUNS.to_owned()), self.recipe.beat_ns)
+            }
+            Some((word, gap_ns)) => (Cause::Fact(word.to_owned()), (self.recipe.beat_ns / 2).max(6 * gap_ns)),
+            None => return self.strike = self.strike.clone().at(at_ns + delay_ns, length_ns, inject),
+        };
+        let end_ns = (at_ns + wait_ns.max(usual_ns) + delay_ns + length_ns).next_multiple_of(MILLISECOND);
+        self.strike =
+            self.strike.clone().within([at_ns, end_ns], After { event, delay_ns, length_ns }, inject);
     }
 
     pub(super) fn inject(&mut self, kind: Kind, nodes: &[String]) -> Inject {
@@ -283,21 +222,25 @@ impl Faults<'_> {
             to.extend(drivers);
         }
         match kind {
-            K::Crash => Inject::Crash(on(nodes)),
-            K::PowerLoss => Inject::PowerLoss(on(nodes)),
-            K::Stop => stop(nodes),
-            K::Pause => Inject::Pause(on(nodes)),
-            K::StuckDisk => Inject::StuckDisk(on(nodes)),
-            K::FullDisk => Inject::FullDisk(on(nodes)),
-            K::SlowDisk => {
+            Kind::Crash => Inject::Crash(on(nodes)),
+            Kind::PowerLoss => Inject::PowerLoss(on(nodes)),
+            Kind::Stop => stop(nodes),
+            Kind::Pause => Inject::Pause(on(nodes)),
+            Kind::Clock => {
+                let by_ns = draw(&CLOCK_STEPS_S, &mut self.rng) * SECOND.cast_signed();
+                Inject::ClockStep(ClockStep { nodes: from, by_ns, stays: false })
+            }
+            Kind::StuckDisk => Inject::StuckDisk(on(nodes)),
+            Kind::FullDisk => Inject::FullDisk(on(nodes)),
+            Kind::SlowDisk => {
                 Inject::SlowDisk(SlowDisk { nodes: from, factor: draw(&[10.0, 100.0], &mut self.rng) })
             }
-            K::Isolate => Inject::Cut(Cut { from, to, both_ways: true }),
-            K::CutOneLink => {
+            Kind::Isolate => Inject::Cut(Cut { from, to, both_ways: true }),
+            Kind::CutOneLink => {
                 Inject::Cut(Cut { from, to: Vec::from_iter(self.rng.pick(&to).cloned()), both_ways })
             }
-            K::Clog => Inject::Clog(Links { from, to, both_ways }),
-            K::Delay => Inject::Delay(Delay {
+            Kind::Clog => Inject::Clog(Links { from, to, both_ways }),
+            Kind::Delay => Inject::Delay(Delay {
                 from,
                 to,
                 both_ways: true,
@@ -311,7 +254,7 @@ impl Faults<'_> {
 /// Stops and `kill`s that have each order of three.
 fn sequence(kill: Kind, rng: &mut Stream) -> Vec<Kind> {
     // As a ring, these have each order once.
-    let ring = [K::Stop, K::Stop, K::Stop, kill, K::Stop, kill, kill, kill];
+    let ring = [Kind::Stop, Kind::Stop, Kind::Stop, kill, Kind::Stop, kill, kill, kill];
     let first = rng.below(0..ring.len() as u64) as usize;
     ring.into_iter().cycle().skip(first).take(SEQUENCE).collect()
 }
@@ -324,7 +267,7 @@ mod tests {
     #[test]
     fn a_sequence_of_restarts_has_each_order_of_three_wherever_it_begins() {
         for seed in 0..40 {
-            let kinds = sequence(K::Crash, &mut Stream::named(seed, "restarts"));
+            let kinds = sequence(Kind::Crash, &mut Stream::named(seed, "restarts"));
             let words = Vec::from_iter(kinds.into_iter().map(Kind::word));
             assert_eq!(BTreeSet::from_iter(words.windows(3)).len(), 8, "{words:?}");
         }

@@ -1,90 +1,300 @@
-//! The styles of dense runs: how each arranges its faults, and the load that suits it.
+//! The styles of dense runs. Each is a row that says what its [recipes](super::recipe) draw from.
+//!
+//! `workload.skip-styles` switches rows off, and `.ci/search` says which rows have found which bugs.
+
+use super::kind::Kind::{self, *};
 
 /// Requests cost more CPU time than faults. So a run's load is drawn around this rate, unless the scenario's is lower.
 const RATE_PER_S: f64 = 10.0;
-/// A quick run multiplies the scenario's load only up to this rate.
-const QUICK_PER_S: f64 = 60.0;
-/// The most load of a run whose kills aim at system calls.
+/// A high load multiplies the scenario's only up to this rate.
+const HIGH_PER_S: f64 = 60.0;
 const QUIET_PER_S: f64 = 4.0;
-/// The requests during each step of a walk: enough for small limits to take a snapshot while a node is away.
-const PER_STEP: f64 = 20.0;
+/// The requests during each failover: enough for small limits to take a snapshot while a node is away.
+const PER_FAILOVER: f64 = 20.0;
 
+pub(super) const OPERATIONS: &str = "workload.operations";
+pub(super) const OPTIONS: &str = "workload.options";
+const KEYS: &str = "workload.keys";
+const WRITES_PER_KEY: &str = "workload.writes-per-key";
+
+#[derive(Debug)]
+pub(super) struct Style {
+    pub(super) name: &'static str,
+    /// How many runs of each round it gets, by [`Subject`].
+    turns: [usize; 3],
+    pub(super) order: Order,
+    pub(super) kinds: Kinds,
+    pub(super) targets: &'static [Target],
+    /// Each with the share of its runs that have it.
+    pub(super) triggers: &'static [(Trigger, f64)],
+    /// The factor of its beat, and the number of beats or failovers that its faults take.
+    pub(super) stretch: f64,
+    pub(super) beats: u64,
+    pub(super) load: Load,
+    /// The setting that gets nearly all of its words, and the one that gets its smallest number.
+    pub(super) wide: Option<&'static str>,
+    pub(super) small: Option<&'static str>,
+}
+
+/// How faults follow each other.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Style {
+pub(super) enum Order {
+    /// A few at once, after an answered request.
     Bursts,
-    /// Shorter faults under more load, so that they meet requests, and requests meet each other.
-    Quick,
-    /// Longer faults under less load, which outlast timeouts of many seconds.
-    Slow,
     /// Members leave and return one at a time, so the cluster lives on its bare quorum or just below it.
     Walk,
     /// A walk in which each leader loses its quorum, and then hands over to a member that has just caught up.
     Relay,
     /// One node is stopped and killed in every order, since a start finds on its disk what earlier restarts have left.
-    Restarts,
-    /// Kills at system calls, with so few requests that no later write repairs what they interrupt.
+    Sequence,
+    /// One kill at a system call after the other.
     Calls,
+    /// As the scenario's `workload.plain-faults` say.
+    Plain,
 }
 
-use Style::{Bursts, Calls, Quick, Relay, Restarts, Slow, Walk};
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Kinds {
+    /// This share of its runs has kills and stops. Each run has one of these `counts` of the `others`.
+    Drawn { restarts: f64, others: &'static [Kind], counts: &'static [usize] },
+    /// Its runs take these sets in turn. Costly clusters get few runs, so chance would often leave one out.
+    InTurn(&'static [&'static [Kind]]),
+}
 
-/// The runs that come before the cluster's failover is timed, and the turns of the others.
-const FIRST: [Style; super::PLAIN as usize] = [Bursts, Quick];
-const WITH_QUORUM: [Style; 11] =
-    [Walk, Calls, Bursts, Restarts, Relay, Quick, Walk, Calls, Relay, Bursts, Slow];
-const ALONE: [Style; 10] = [Calls, Calls, Bursts, Calls, Calls, Slow, Calls, Calls, Quick, Restarts];
-const OTHERS: [Style; 6] = [Bursts, Calls, Quick, Bursts, Slow, Bursts];
+/// Whom most faults hit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Target {
+    Any,
+    /// Some bugs need one node to fail again and again.
+    Same,
+    Leader,
+    /// All nodes, or all but one.
+    Several,
+}
+
+/// A moment for further faults, which a random time would seldom hit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Trigger {
+    /// Kills wait for a system call, also for one of a recovery.
+    Calls,
+    RareCalls,
+    Operations,
+    /// A node has just begun to lead.
+    Elections,
+    /// A member returns, and is slow while it catches up. That includes its rare calls.
+    CatchUps,
+    /// All nodes lose power in the end.
+    End,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Load {
+    /// What the seed has made of the scenario's.
+    Drawn,
+    /// About as many requests in each beat, however long that is.
+    Even,
+    High,
+    /// So few requests that no later write repairs what a kill has interrupted.
+    Quiet,
+    /// This many times the requests that a snapshot needs in each failover.
+    PerFailover(u8),
+}
 
 /// What a system offers to faults.
 #[derive(Clone, Copy)]
 pub(super) enum Subject {
     /// A cluster that can spare a member.
     Quorum,
-    /// One node that keeps files.
+    /// One node that keeps files, and whose drawn workloads make calls that no other run of the sweep meets.
     Store,
     Other,
 }
 
+const HINDRANCES: &[Kind] =
+    &[Pause, Pause, StuckDisk, SlowDisk, FullDisk, Isolate, Isolate, CutOneLink, Clog, Delay];
+const NO_FAULTS: Kinds = Kinds::InTurn(&[&[]]);
+
+pub(super) const BURSTS: Style = Style {
+    name: "bursts",
+    turns: [2, 1, 2],
+    order: Order::Bursts,
+    kinds: Kinds::Drawn { restarts: 0.75, others: HINDRANCES, counts: &[0, 1, 2, 2, 3, 4] },
+    targets: &[Target::Any, Target::Any, Target::Same, Target::Same, Target::Leader],
+    triggers: &[
+        (Trigger::Calls, 0.7),
+        (Trigger::RareCalls, 0.4),
+        (Trigger::Operations, 1.0),
+        (Trigger::Elections, 0.3),
+        (Trigger::End, 0.2),
+    ],
+    stretch: 1.0,
+    beats: 16,
+    load: Load::Even,
+    wide: None,
+    small: None,
+};
+
+/// The first run has little but its power loss, so that its result comes soon.
+const BLACKOUT: Style = Style {
+    name: "blackout",
+    turns: [0; 3],
+    kinds: Kinds::InTurn(&[&[Pause, SlowDisk]]),
+    targets: &[Target::Any],
+    triggers: &[(Trigger::End, 1.0)],
+    beats: 4,
+    ..BURSTS
+};
+
+/// Many requests meet each other on few keys, which needs no fault.
+const CONTENTION: Style = Style {
+    name: "contention",
+    turns: [1; 3],
+    kinds: NO_FAULTS,
+    triggers: &[],
+    beats: 3,
+    load: Load::High,
+    wide: Some(OPERATIONS),
+    small: Some(KEYS),
+    ..BURSTS
+};
+
+/// Short faults under a high load meet requests.
+const QUICK: Style = Style { name: "quick", turns: [1; 3], stretch: 0.25, load: Load::High, ..BURSTS };
+
+/// The one write that a walk has left without a quorum must not be overwritten.
+const WALK: Style = Style {
+    name: "walk",
+    turns: [2, 0, 0],
+    order: Order::Walk,
+    kinds: Kinds::Drawn { restarts: 0.75, others: &[Pause, Isolate, Isolate], counts: &[0, 0, 1, 2] },
+    targets: &[Target::Any],
+    triggers: &[(Trigger::CatchUps, 0.4)],
+    beats: 18,
+    load: Load::PerFailover(1),
+    small: Some(WRITES_PER_KEY),
+    ..BURSTS
+};
+
+const ALL: [Style; 10] = [
+    BLACKOUT,
+    WALK,
+    // A kill can only interrupt code that runs, and with little data each of its steps is hit more often.
+    Style {
+        name: "calls",
+        turns: [2, 6, 1],
+        order: Order::Calls,
+        kinds: Kinds::Drawn { restarts: 1.0, others: &[FullDisk], counts: &[0, 1] },
+        triggers: &[(Trigger::RareCalls, 0.5), (Trigger::Operations, 1.0)],
+        beats: 32,
+        load: Load::Quiet,
+        wide: Some(OPERATIONS),
+        small: Some(KEYS),
+        ..BURSTS
+    },
+    Style {
+        name: "plain",
+        turns: [1; 3],
+        order: Order::Plain,
+        kinds: NO_FAULTS,
+        triggers: &[],
+        load: Load::Drawn,
+        ..BURSTS
+    },
+    BURSTS,
+    CONTENTION,
+    // Options decide what is kept in files.
+    Style {
+        name: "restarts",
+        turns: [1, 1, 0],
+        order: Order::Sequence,
+        kinds: Kinds::InTurn(&[&[Crash, Stop], &[PowerLoss, Stop]]),
+        targets: &[Target::Same],
+        triggers: &[],
+        beats: 32,
+        wide: Some(OPTIONS),
+        small: Some(WRITES_PER_KEY),
+        ..BURSTS
+    },
+    // A leader soon notices that it is alone, and a write must reach it before that.
+    Style {
+        name: "relay",
+        order: Order::Relay,
+        kinds: Kinds::InTurn(&[&[Crash], &[PowerLoss], &[Stop]]),
+        triggers: &[],
+        load: Load::PerFailover(3),
+        ..WALK
+    },
+    QUICK,
+    // Its faults outlast timeouts of many seconds.
+    Style {
+        name: "slow",
+        turns: [1, 1, 2],
+        kinds: Kinds::Drawn {
+            restarts: 0.9,
+            others: &[Pause, Clock, StuckDisk, SlowDisk, Isolate, Isolate, CutOneLink, Clog, Delay],
+            counts: &[1, 2, 2, 3],
+        },
+        targets: &[Target::Any, Target::Same, Target::Leader, Target::Several, Target::Several],
+        stretch: 4.0,
+        beats: 10,
+        ..BURSTS
+    },
+];
+
+/// The styles of the runs that come before a cluster's failover is timed.
+pub(super) const OPENERS: [&str; 3] = [BLACKOUT.name, CONTENTION.name, QUICK.name];
+
 impl Style {
-    fn all(subject: Subject) -> impl Iterator<Item = Self> {
-        let turns = match subject {
-            Subject::Quorum => &WITH_QUORUM[..],
-            Subject::Store => &ALONE,
-            Subject::Other => &OTHERS,
-        };
-        FIRST.into_iter().chain(turns.iter().copied().cycle())
+    pub(super) fn all() -> impl Iterator<Item = &'static Self> {
+        ALL.iter()
     }
 
-    /// That of the run after `made` others.
-    pub(super) fn of(made: u64, subject: Subject) -> Self {
-        Self::all(subject).nth(made as usize).unwrap_or(Bursts)
-    }
-
-    /// How many of the first `made` runs have it.
-    pub(super) fn turn(self, made: u64, subject: Subject) -> usize {
-        Self::all(subject).take(made as usize).filter(|style| *style == self).count()
-    }
-
-    /// The factor of its times. Its load has the inverse one, so most runs have about as many requests.
-    pub(super) fn stretch(self) -> f64 {
-        match self {
-            Quick => 0.25,
-            Bursts | Walk | Relay | Restarts | Calls => 1.0,
-            Slow => 4.0,
-        }
+    /// Whether its runs have nothing but their load.
+    pub(super) fn is_only_load(&self) -> bool {
+        self.order == Order::Bursts && matches!(self.kinds, Kinds::InTurn([[]]))
     }
 
     /// Its rate of requests, if the seed has made `drawn` of the scenario's `own`, and a failover takes `failover_s`.
-    pub(super) fn rate_per_s(self, own: f64, drawn: f64, failover_s: f64) -> f64 {
-        let factor = (drawn / own).max(0.5);
-        match self {
-            Quick => (drawn / self.stretch()).min(QUICK_PER_S.max(own)),
-            Calls => own.min(QUIET_PER_S),
-            Walk => (own.min(RATE_PER_S).min(PER_STEP / failover_s) * factor).ceil(),
-            // A leader soon notices that it is alone, and a write must reach it before that.
-            Relay => own.min(RATE_PER_S).min(3.0 * PER_STEP / failover_s).ceil(),
-            Bursts | Restarts | Slow => (own.min(RATE_PER_S) * factor / self.stretch()).ceil(),
+    pub(super) fn rate_per_s(&self, own: f64, drawn: f64, failover_s: f64) -> f64 {
+        let (factor, usual) = ((drawn / own).max(0.5), own.min(RATE_PER_S));
+        match self.load {
+            Load::Drawn => drawn,
+            Load::Even => (usual * factor / self.stretch).ceil(),
+            Load::High => (4.0 * own * factor).min(HIGH_PER_S.max(own)),
+            Load::Quiet => own.min(QUIET_PER_S),
+            Load::PerFailover(times) => usual.min(f64::from(times) * PER_FAILOVER / failover_s).ceil(),
         }
+    }
+}
+
+/// The styles of a sweep's runs: a few openers, and then one round after the other.
+pub(super) struct Turns {
+    openers: Vec<&'static Style>,
+    round: Vec<&'static Style>,
+}
+
+impl Turns {
+    /// `None` if no style of a round `is_on`.
+    pub(super) fn new(subject: Subject, is_on: impl Fn(&Style) -> bool) -> Option<Self> {
+        let styles = Vec::from_iter(Style::all().filter(|style| is_on(style)));
+        // Each comes once before any comes again, and is then spread over the round.
+        let places = |style: &&'static Style| {
+            let (style, turns) = (*style, style.turns[subject as usize]);
+            (0..turns).map(move |turn| (turn * 60 / turns, style))
+        };
+        let mut round = Vec::from_iter(styles.iter().flat_map(places));
+        round.sort_by_key(|(place, _)| *place);
+        let openers = OPENERS.iter().filter_map(|name| styles.iter().find(|style| style.name == *name));
+        let (openers, round) =
+            (openers.copied().collect(), Vec::from_iter(round.into_iter().map(|(_, style)| style)));
+        (!round.is_empty()).then_some(Self { openers, round })
+    }
+
+    /// The style of the run after `made` others, and how many of those have had it.
+    pub(super) fn after(&self, made: u64) -> (&'static Style, usize) {
+        let all = || self.openers.iter().chain(self.round.iter().cycle()).copied();
+        let style = all().nth(made as usize).expect("a round has no end");
+        (style, all().take(made as usize).filter(|other| other.name == style.name).count())
     }
 }
 
@@ -92,30 +302,50 @@ impl Style {
 mod tests {
     use super::*;
 
+    fn named(name: &str) -> &'static Style {
+        Style::all().find(|style| style.name == name).expect("it is a style")
+    }
+
+    fn names(subject: Subject, off: &[&str], runs: u64) -> Vec<&'static str> {
+        let turns = Turns::new(subject, |style| !off.contains(&style.name)).expect("some are on");
+        (0..runs).map(|made| turns.after(made).0.name).collect()
+    }
+
     #[test]
-    fn only_quick_runs_have_a_high_load() {
-        let rates = |own, drawn| [Quick, Bursts, Slow].map(|style| style.rate_per_s(own, drawn, 2.0));
+    fn the_load_suits_the_length_of_faults() {
+        let rates =
+            |own, drawn| ["quick", "bursts", "slow"].map(|name| named(name).rate_per_s(own, drawn, 2.0));
         assert_eq!(rates(10.0, 20.0), [60.0, 20.0, 5.0]);
         assert_eq!(rates(500.0, 500.0), [500.0, 10.0, 3.0]);
-        assert_eq!(rates(4.0, 1.0), [4.0, 2.0, 1.0]);
+        assert_eq!(rates(4.0, 1.0), [8.0, 2.0, 1.0]);
     }
 
     #[test]
     fn a_run_with_kills_at_calls_ignores_the_drawn_load() {
-        assert_eq!([500.0, 0.5].map(|own| Calls.rate_per_s(own, 4.0 * own, 2.0)), [4.0, 0.5]);
+        assert_eq!([500.0, 0.5].map(|own| named("calls").rate_per_s(own, 4.0 * own, 2.0)), [4.0, 0.5]);
     }
 
     #[test]
     fn a_walk_has_less_load_if_failovers_are_slow() {
         assert_eq!(
-            [1.0, 4.0, 40.0].map(|failover_s| Walk.rate_per_s(50.0, 50.0, failover_s)),
+            [1.0, 4.0, 40.0].map(|failover_s| WALK.rate_per_s(50.0, 50.0, failover_s)),
             [10.0, 5.0, 1.0]
         );
     }
 
     #[test]
     fn only_a_quorum_walks() {
-        let walks = |subject| Walk.turn(57, subject) + Relay.turn(57, subject);
-        assert_eq!([Subject::Quorum, Subject::Store, Subject::Other].map(walks), [20, 0, 0]);
+        let walks = |subject| names(subject, &[], 40).iter().any(|name| ["walk", "relay"].contains(name));
+        assert_eq!([Subject::Quorum, Subject::Store, Subject::Other].map(walks), [true, false, false]);
+    }
+
+    #[test]
+    fn each_style_comes_in_the_first_round_unless_it_is_off() {
+        let first = names(Subject::Quorum, &[], (OPENERS.len() + ALL.len()) as u64);
+        assert!(Style::all().all(|style| first.contains(&style.name)), "{first:?}");
+        for Style { name, .. } in Style::all() {
+            assert!(!names(Subject::Quorum, &[name], 60).contains(name));
+        }
+        assert!(Turns::new(Subject::Other, |style| style.name == "walk").is_none());
     }
 }

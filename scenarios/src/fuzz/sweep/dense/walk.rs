@@ -4,20 +4,19 @@
 //! after it has caught up, or a quorum of those that know least. A random walk comes by each within some steps.
 //!
 //! A step after which the cluster has a quorum lasts about as long as a failover, which is timed once by cutting the leader
-//! off. A walk writes each key once, so that no later write hides a lost one. In a *rough* walk, a returning member often has a
+//! off. A walk writes each key once, so that no later write hides a lost one. In a walk that aims at catch-ups, a returning member often has a
 //! slow disk or slow links, and the next step may follow at once. So operators' actions and further faults meet it while it
 //! catches up.
 //!
 //! A *relay* is a walk in a fixed order. The member that most likely leads loses its quorum for a moment, and the same follower
 //! then returns. Next, that leader leaves, and the member with the oldest data takes its place.
 
-use super::faults::{Faults, Kind};
-use crate::fuzz::sweep::mixes::draw;
-use crate::fuzz::sweep::strike::MILLISECOND;
+use super::faults::Faults;
+use super::kind::Kind;
+use super::recipe::draw;
+use super::style::Trigger;
+use crate::fuzz::sweep::times::MILLISECOND;
 use sim::rng::Stream;
-
-/// The steps of a walk, if its time allows.
-pub(super) const STEPS: u64 = 18;
 
 /// A member, and the steps at which it leaves and returns.
 type Absence = (usize, [usize; 2]);
@@ -84,31 +83,27 @@ fn relay(members: usize, steps: usize, rng: &mut Stream) -> Route {
 }
 
 impl Faults<'_> {
-    /// Walks at random with `members`, which stay away by one of `kinds`.
-    pub(super) fn add_walk(&mut self, members: &[String], kinds: &[Kind], is_rough: bool) {
-        let spares_one = kinds.iter().any(|kind| self.avoids_shared(*kind));
+    /// Walks at random with `members`.
+    pub(super) fn add_walk(&mut self, members: &[String]) {
+        let kinds = &self.recipe.kinds;
+        let spares_one = kinds.iter().any(|kind| self.dense.avoids_shared(*kind));
         let most = members.len() - usize::from(spares_one);
-        let route = walk(members.len(), most, STEPS as usize, &mut self.rng);
-        self.follow(route, members, kinds, is_rough);
+        let route = walk(members.len(), most, self.recipe.style.beats as usize, &mut self.rng);
+        self.follow(route, members, kinds);
     }
 
     pub(super) fn add_relay(&mut self, members: &[String], kind: Kind) {
-        let route = relay(members.len(), STEPS as usize, &mut self.rng);
-        self.follow(route, members, &[kind], false);
+        let route = relay(members.len(), self.recipe.style.beats as usize, &mut self.rng);
+        self.follow(route, members, &[kind]);
     }
 
-    /// Each quorum gets the time of a failover.
+    /// Members stay away by one of `kinds`, and each quorum gets the time of a failover.
     ///
-    /// Catching up takes milliseconds, so nothing would ever meet it. In a walk that `is_rough`, a returning member is often slow,
+    /// Catching up takes milliseconds, so nothing would ever meet it. If the recipe aims at that, a returning member is often slow,
     /// and the next step may follow at once.
-    fn follow(
-        &mut self,
-        Route { absences, quorums }: Route,
-        members: &[String],
-        kinds: &[Kind],
-        is_rough: bool,
-    ) {
-        let mut times_ns = vec![self.span_ns[0] + self.beat_ns / 2];
+    fn follow(&mut self, Route { absences, quorums }: Route, members: &[String], kinds: &[Kind]) {
+        let is_rough = self.recipe.has(Trigger::CatchUps);
+        let mut times_ns = vec![self.span_ns[0] + self.recipe.beat_ns / 2];
         for has_quorum in quorums {
             // A leader may not even notice that it has lost its quorum.
             let percents = match has_quorum {
@@ -126,7 +121,7 @@ impl Faults<'_> {
             let inject = self.inject(kind, &members[member..=member]);
             self.strike = self.strike.clone().at(from_ns, until_ns - from_ns, inject);
             let limp = draw(&[Kind::SlowDisk, Kind::SlowDisk, Kind::Delay], &mut self.rng);
-            if is_rough && self.rng.chance(0.6) && !self.avoids(limp) {
+            if is_rough && self.rng.chance(0.6) && !self.dense.avoids_kind(limp) {
                 let length_ns = self.jittered(self.failover_ns, &[30, 100]);
                 let inject = self.inject(limp, &members[member..=member]);
                 self.strike = self.strike.clone().at(until_ns, length_ns, inject);
@@ -141,13 +136,15 @@ impl Faults<'_> {
 mod tests {
     use super::*;
 
+    const STEPS: usize = 18;
+
     /// The members that are away after each step.
     fn states(members: usize, seed: u64) -> Vec<Vec<usize>> {
-        states_on(walk(members, members, STEPS as usize, &mut Stream::named(seed, "walk")), members)
+        states_on(walk(members, members, STEPS, &mut Stream::named(seed, "walk")), members)
     }
 
     fn relay_states(members: usize, seed: u64) -> Vec<Vec<usize>> {
-        states_on(relay(members, STEPS as usize, &mut Stream::named(seed, "walk")), members)
+        states_on(relay(members, STEPS, &mut Stream::named(seed, "walk")), members)
     }
 
     fn states_on(Route { absences, quorums }: Route, members: usize) -> Vec<Vec<usize>> {
