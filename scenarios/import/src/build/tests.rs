@@ -5,7 +5,7 @@ use crate::tests::folder;
 use crate::{Project, Selection, files};
 use std::cell::RefCell;
 use std::fs;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::Path;
 
 const COMPOSE: &str = "services: { app: { build: . } }";
@@ -243,9 +243,12 @@ fn a_command_of_a_harness_may_be_a_link_to_a_file_that_its_copy_makes_executable
 
 #[test]
 fn the_mode_of_a_copy_leaves_the_other_files_of_its_folder_alone() {
-    let dockerfile = "FROM debian\nCOPY data /app/\nCOPY --chmod=755 start /app/\nRUN touch /built\nCMD app";
+    let dockerfile = "FROM debian\nCOPY data /app/\nCOPY --chmod=755 start /app/\nCMD app";
     let folder = folder(COMPOSE, &[("Dockerfile", dockerfile), ("data", ""), ("start", "")]);
+    assert_eq!(build(folder.path(), false).unwrap().unbuilt, ["app"]);
     let built = build(folder.path(), true).unwrap();
     let mode = |path| built.project.services[0].find(path).unwrap().metadata().unwrap().mode();
     assert_eq!(["/app/data", "/app/start"].map(|path| mode(path) & 0o100 != 0), [false, true]);
+    fs::set_permissions(folder.path().join("start"), PermissionsExt::from_mode(0o755)).unwrap();
+    assert!(build(folder.path(), false).unwrap().project.services[0].to_build().is_none());
 }

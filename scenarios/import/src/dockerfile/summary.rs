@@ -5,6 +5,7 @@ use super::steps::{Source, Step, is_tool};
 use super::{Recipe, Stage, image_name};
 use crate::files::{matching, within};
 use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// The number of ignored files that are named.
@@ -71,7 +72,26 @@ impl Recipe {
     /// The commands that change or write files, such as `chmod +x`.
     pub(crate) fn edits(&self) -> Vec<String> {
         let writes = self.scripts().flat_map(|script| script.writes.clone());
-        self.commands(|words| !is_tool(words) && words[0] != "mkdir").into_iter().chain(writes).collect()
+        let commands = self.commands(|words| !is_tool(words) && words[0] != "mkdir");
+        commands.into_iter().chain(writes).chain(self.modes()).collect()
+    }
+
+    /// The copies whose `--chmod` lets a file be executed that can't be on the host.
+    fn modes(&self) -> impl Iterator<Item = String> {
+        let lacks_right = |file: &PathBuf| file.metadata().is_ok_and(|file| file.mode() & 0o111 == 0);
+        self.steps().into_iter().filter_map(move |step| {
+            let Step::Copy { from, patterns, target, is_executable: true } = step else { return None };
+            let is_needed = match from {
+                Source::Folder(folder) => {
+                    let found = patterns.iter().flat_map(|pattern| matching(folder, pattern));
+                    let mut files =
+                        found.flat_map(|path| crate::change::sources(&path, &|path| self.ignored.has(path)));
+                    files.any(|file| lacks_right(&file))
+                }
+                Source::Stage(_) => true,
+            };
+            is_needed.then(|| format!("COPY --chmod=+x {} {target}", patterns.join(" ")))
+        })
     }
 
     /// What its image has and the host lacks, but for its [work](Self::work). `built` has what a build has skipped, by script.
