@@ -251,8 +251,9 @@ impl Project {
     pub fn missing(&self) -> Option<String> {
         let of_machine = self.services.iter().filter(|service| !service.is_shipped());
         let (members, others): (Vec<_>, Vec<_>) = of_machine.partition(|service| service.product.is_some());
-        let products =
-            others.into_iter().filter_map(Service::known).filter(|product| !product.is_installed());
+        let products = others
+            .into_iter()
+            .filter_map(|one| one.known().filter(|product| !product.has_stand_in(&one.image)));
         let of_member = |service: &Service| {
             let why = service.instance()?.missing()?;
             Some(format!(

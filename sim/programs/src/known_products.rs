@@ -146,6 +146,15 @@ pub(crate) struct Passwords {
     pub(crate) script: &'static str,
 }
 
+/// A product that has split from another.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Fork {
+    /// Its name in prose. The names of its images have that in small letters.
+    pub(crate) title: &'static str,
+    /// Its server.
+    pub(crate) program: &'static str,
+}
+
 /// Software with an entrypoint of its own.
 #[derive(Debug)]
 pub struct Product {
@@ -224,6 +233,8 @@ pub struct Product {
     pub(crate) titles: &'static [&'static str],
     /// A command that prints its version, unless the names of its jars have that.
     pub(crate) version: &'static [&'static str],
+    /// Another product that is configured in the same way.
+    fork: Option<Fork>,
     /// Parts of a configuration, in small letters, that make a store share its data with others.
     replication: &'static [&'static str],
     /// How its nodes form a cluster.
@@ -277,6 +288,7 @@ impl Product {
             client_timeouts: None,
             titles: row.images,
             version: &[],
+            fork: None,
             replication: &[],
             clustering: None,
         }
@@ -367,7 +379,10 @@ impl Product {
             true => "persist() { sync \"$1\"; }\n",
             false => "",
         };
-        let script = format!("start() {{ {start}; }}\n{with_own}{persist}{}", self.entrypoint);
+        let mut script = format!("start() {{ {start}; }}\n{with_own}{persist}{}", self.entrypoint);
+        if let Some(Fork { program, .. }) = self.fork_on_host(&config.reference) {
+            script = script.replace(&format!("exec {}", file_name(self.program)), &format!("exec {program}"));
+        }
         let start = ["sh", "-c", &script, self.name()].map(str::to_owned);
         start.into_iter().chain((self.completed)(config, words)).collect()
     }
@@ -375,6 +390,21 @@ impl Product {
     /// The user that it runs as, if it refuses root.
     pub(crate) fn user(&self) -> Option<u32> {
         self.user.filter(|_| is_root())
+    }
+
+    /// Its fork, if `image` is one of that.
+    pub(crate) fn fork_in(&self, image: &str) -> Option<Fork> {
+        self.fork.filter(|fork| file_name(image).starts_with(&fork.title.to_lowercase()))
+    }
+
+    /// The same, if the host has its server.
+    pub(crate) fn fork_on_host(&self, image: &str) -> Option<Fork> {
+        self.fork_in(image).filter(|fork| is_on_host(fork.program))
+    }
+
+    /// Whether the host has a program that can stand in for `image`.
+    pub fn has_stand_in(&self, image: &str) -> bool {
+        self.is_installed() || self.fork_on_host(image).is_some()
     }
 
     /// Whether the host has it.

@@ -128,7 +128,7 @@ fn is_own(service: &Service) -> bool {
 }
 
 fn lacks_package(service: &Service) -> bool {
-    !service.is_shipped() && service.known().is_some_and(|product| !product.is_installed())
+    !service.is_shipped() && service.known().is_some_and(|product| !product.has_stand_in(&service.image))
 }
 
 /// Whether it keeps data, and hogwash's own clients can't use it.

@@ -1,6 +1,6 @@
 //! Redis, and Valkey.
 
-use super::{Config, DurableFlags, Kind, Login, Passwords, Product, Protocol, Security, file_name};
+use super::{Config, DurableFlags, Fork, Kind, Login, Passwords, Product, Protocol, Security, file_name};
 
 /// The second password is the judge's own.
 const ROTATION: &str = r#"port=$1 cli=$(command -v redis-cli || command -v valkey-cli)
@@ -40,9 +40,11 @@ pub(super) const PRODUCT: Product = Product {
                 && !(is_set_to(config, "appendonly", "yes") && is_set_to(config, "appendfsync", "always"))
         },
     }),
+    can_run_check: |check| !check.contains("valkey-cli") || super::is_on_host("valkey-cli"),
     advice: "; if it is only a cache, say `--set workload.caches={role}`",
     titles: &["Redis", "Valkey"],
     version: &["redis-server", "--version"],
+    fork: Some(Fork { title: "Valkey", program: "valkey-server" }),
     replication: &["replicaof", "slaveof", "master_host", "primary_host", "cluster-enabled"],
     fails_over: false,
     ..Product::new(&super::rows::redis::ROW, Kind::Store, Protocol::Redis, include_str!("redis.sh"))

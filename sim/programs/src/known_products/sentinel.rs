@@ -22,6 +22,7 @@ pub(super) fn product() -> &'static Product {
             manages_failover: |_| true,
             titles: &["Redis Sentinel"],
             version: redis::PRODUCT.version,
+            fork: redis::PRODUCT.fork,
             ..Product::new(row, Kind::Store, Protocol::Redis, ENTRYPOINT)
         }
     });

@@ -284,7 +284,7 @@ impl Keys<'_> {
         let name = self.get(IMAGE);
         let runs = !self.get(RUN).trim().is_empty();
         let reason = match Product::find(name) {
-            Some(image) if !image.is_installed() => {
+            Some(image) if !image.has_stand_in(name) => {
                 format!("it isn't installed: `apt-get install {}`, or your system's package", image.package)
             }
             None if !sources.is_some_and(Sources::may_pull)

@@ -30,7 +30,8 @@ impl fmt::Display for OtherRelease {
 
 impl std::error::Error for OtherRelease {}
 
-/// The first member of the cluster that the built-in clients of `plan` test, and that would run another release than it names.
+/// The first server that the built-in clients of `plan` test, and that would run another product than it names, or in a cluster
+/// another release.
 pub fn other_release(plan: &Plan, stack: &dyn Stack) -> Option<OtherRelease> {
     let (system, setting) =
         (System::of(plan), |name: &str| plan.settings.get(name).map_or("", String::as_str));
@@ -46,19 +47,28 @@ pub fn other_release(plan: &Plan, stack: &dyn Stack) -> Option<OtherRelease> {
             || targets.len() > 1
             || plan.nodes.iter().filter(|node| node.role == role).count() > 1;
         let image = setting(&format!("{role}.{IMAGE}"));
-        is_used && is_cluster && row.is_in(image) && !releases(image).is_empty()
+        is_used && row.is_in(image) && (is_cluster && !releases(image).is_empty() || fork(image).is_some())
     };
     // Asking a program for its version takes a simulation.
     system.roles.iter().find(|role| is_tested(&role.name))?;
-    let is_other = |one: &Software| !is_named(&one.image, one.version.as_deref().unwrap_or_default());
+    let is_other = |Software { image, product, version, .. }: &Software| {
+        fork(image).is_some_and(|fork| fork != *product)
+            || !releases(image).is_empty() && !is_named(image, version.as_deref().unwrap_or_default())
+    };
     let mut all = software(plan, stack).into_iter();
     all.find(|one| one.is_from_host && is_tested(&one.role) && is_other(one)).map(OtherRelease)
+}
+
+/// The name of the product of `image`, if another one may stand in for it.
+fn fork(image: &str) -> Option<&'static str> {
+    Some(Product::find(image)?.fork_in(image)?.title)
 }
 
 /// The program of `product` that has the release of `image`, if the host's `PATH` has that behind another.
 pub(super) fn installed(product: &Product, image: &str) -> Option<String> {
     static VERSIONS: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
     let (name, arguments) = product.version.split_first().filter(|_| !releases(image).is_empty())?;
+    let name = product.fork_on_host(image).map_or(*name, |fork| fork.program);
     let mut paths = Vec::from_iter(sim::host::path().split(':').map(|folder| format!("{folder}/{name}")));
     paths.retain(|path| std::path::Path::new(path).is_file());
     let file = |path: &String| std::fs::canonicalize(path).ok();

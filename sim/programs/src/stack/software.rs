@@ -2,7 +2,7 @@
 
 use super::program::Keys;
 use crate::command::Target;
-use crate::known_products::{Instance, Product, file_name};
+use crate::known_products::{Fork, Instance, Product, file_name};
 use crate::starts::{Extent, Preparation, Starts};
 use crate::{End, Line, Program};
 use sim::plan::{NodePlan, Plan};
@@ -74,13 +74,10 @@ impl Keys<'_> {
         let of_files = member
             .as_ref()
             .and_then(|member| member.launch.version.clone().or_else(|| member.instance.version_of_jars()));
+        let title = product.titles.iter().rfind(|title| said.contains(**title)).unwrap_or(&product.titles[0]);
         Some(Software {
             role: self.target.role.to_owned(),
-            product: product
-                .titles
-                .iter()
-                .rfind(|title| said.contains(**title))
-                .unwrap_or(&product.titles[0]),
+            product: self.fork(product).map_or(*title, |fork| fork.title),
             version: of_files.or_else(|| number(&said)),
             image: self.get(IMAGE).to_owned(),
             is_from_host: !self.has_image(),
@@ -88,17 +85,27 @@ impl Keys<'_> {
         })
     }
 
+    /// The fork of `product` that the role runs, if it runs one.
+    fn fork(&self, product: &Product) -> Option<Fork> {
+        if self.has_image() {
+            product.fork_in(self.get(IMAGE))
+        } else {
+            product.fork_on_host(self.get(IMAGE))
+        }
+    }
+
     /// What the role's program prints of its version. It runs in a simulation of its own, as all foreign code does.
     fn ask_version(&self, product: &Product) -> Option<String> {
         static SAID: Mutex<BTreeMap<String, Option<String>>> = Mutex::new(BTreeMap::new());
         let (name, arguments) = product.version.split_first()?;
+        let name = self.fork(product).map_or(*name, |fork| fork.program);
         let whole = self.program(Extent::Whole)?.ok()?;
         // The command may have a path to it. The value of a flag, such as a folder with its name, is none.
-        let is_it = |word: &str| word.contains('/') && !word.contains([' ', '=']) && file_name(word) == *name;
+        let is_it = |word: &str| word.contains('/') && !word.contains([' ', '=']) && file_name(word) == name;
         let is_flag = |word: &str| word.starts_with("--") && word.len() > 2 && !word.contains('=');
         let words = &whole.command;
         let at = (0..words.len()).find(|at| is_it(&words[*at]) && (*at == 0 || !is_flag(&words[*at - 1])));
-        let first = at.map_or(*name, |at| words[at].as_str());
+        let first = at.map_or(name, |at| words[at].as_str());
         let command = [first].iter().chain(arguments).map(|word| (*word).to_owned()).collect();
         let Program { files, volumes, root, mut environment, .. } = whole;
         environment.retain(|name, _| name == "PATH" || name.ends_with("_VERSION") && root.is_some());
