@@ -82,9 +82,6 @@ impl Obstacles {
         if let Some(failed) = self.ended.iter().filter_map(node).find(|node| system.ends(&node.role)) {
             return format!("the program of {} failed", failed.name);
         }
-        if *system.workload == sim::description::Workload::HARNESS {
-            return "the harness evaluated no assertion, and none of its commands ended by itself".to_owned();
-        }
         if let Some(why) = &self.unfollowed {
             return why.clone();
         }

@@ -155,6 +155,15 @@ impl RunReport {
         self.laws.iter().any(|law| law.judgement == judgement)
     }
 
+    /// Why nothing has checked it, if it is the run of a harness without an error or a violation.
+    pub fn unchecked(&self) -> Option<&str> {
+        let is_open = *Workload::of(&self.plan.settings) == Workload::HARNESS
+            && !self.is_error
+            && self.laws.iter().all(|law| law.finding.violations.is_empty());
+        let checks = self.laws.iter().find(|law| law.law.name == invariants::checks::LAW.name)?;
+        checks.finding.because.as_deref().filter(|_| is_open && checks.finding.verdict == Verdict::Undecided)
+    }
+
     /// The plan with what its programs got of the host, which gives this run on others too.
     pub fn pinned_plan(&self) -> Plan {
         sim::host::pin(&self.plan, &self.coverage.files)
@@ -199,6 +208,7 @@ impl RunReport {
             cases: self.coverage.cases.iter().map(sim::coverage::Case::name).collect(),
             violations: self.broken(),
             nothing_served: self.nothing_served.clone(),
+            unchecked: self.unchecked().map(str::to_owned),
             outage: self.outage,
             power_losses: Vec::new(),
             untested: by_law().filter(|(_, law)| law.is_untested()).map(|(name, _)| name).collect(),

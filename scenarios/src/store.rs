@@ -125,6 +125,9 @@ pub struct RunSummary {
     /// Why no request was served, if none was and the plan doesn't expect that.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub nothing_served: Option<String>,
+    /// Why nothing has checked the run of a harness, which leaves it undecided.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub unchecked: Option<String>,
     /// The longest outage, if any request failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub outage: Option<invariants::outage::Outage>,

@@ -82,9 +82,9 @@ impl Invariant for Checks {
 
     fn finish(self: Box<Self>) -> Outcome {
         Outcome {
-            violations: self.violations.into_vec(),
             exercised: self.seen + self.assertions.seen,
-            unknown: None,
+            unknown: self.assertions.doubt(self.seen),
+            violations: self.violations.into_vec(),
         }
     }
 }

@@ -210,7 +210,9 @@ pub(crate) fn exit(report: &RunReport, happened: &Happened, strict: bool) -> Exi
     let is_doubted = report.coverage.marks.contains_key(scenarios::statics::MARK)
         && report.laws.iter().any(|law| law.finding.verdict == Verdict::Undecided);
     match exit_of(&report.laws, strict) {
-        Exit::Success | Exit::Undecided if report.is_error || is_doubted => Exit::NothingRan,
+        Exit::Success | Exit::Undecided if report.is_error || is_doubted || report.unchecked().is_some() => {
+            Exit::NothingRan
+        }
         Exit::Success if report.unstored.is_some() => Exit::Usage,
         Exit::Success if strict && is_idle => Exit::Undecided,
         exit => exit,

@@ -92,6 +92,8 @@ pub(crate) struct Batch<'a> {
     pub(crate) failures: Vec<Failure>,
     /// The longest outage of all runs, and its run.
     pub(crate) longest: Option<(Outage, Run)>,
+    /// By target and reason: the runs of a harness that nothing has checked, and one of them.
+    unchecked: BTreeMap<(String, String), (u64, Run)>,
     started: &'a Started,
     call: String,
     /// How often each name of a guided run or a strike was given. Several can have one seed.
@@ -122,8 +124,8 @@ impl<'a> Batch<'a> {
             Spool::new(part.into())
         };
         let junit = junit.map(|path| (path, spool(path)));
-        let (guided, suites) = Default::default();
-        Self { summary, failures, longest: None, started, call, guided, suites, junit }
+        let (unchecked, guided, suites) = Default::default();
+        Self { summary, failures, longest: None, unchecked, started, call, guided, suites, junit }
     }
 
     /// Adds a run. It `is_missed` if its faults never happened.
@@ -132,6 +134,7 @@ impl<'a> Batch<'a> {
         let target = target(run);
         if let RunResult::Ended(summary) = result {
             summary.outage.iter().for_each(|outage| self.note_outage(run, *outage));
+            summary.unchecked.iter().for_each(|why| self.note_unchecked(run, why));
         }
         if self.junit.is_none() {
             self.suites.entry(target).or_default().runs += 1;
@@ -172,6 +175,16 @@ impl<'a> Batch<'a> {
             }
         };
         self.case(run, outcome, seconds)
+    }
+
+    fn note_unchecked(&mut self, run: &Run, why: &str) {
+        let (runs, known) = self.unchecked.entry((target(run), why.to_owned())).or_insert((0, run.clone()));
+        *runs += 1;
+        // Runs end in any order.
+        let rank = |run: &Run| (run.seed, run.strike.as_ref().map(|strike| strike.plan.clone()));
+        if rank(run) < rank(known) {
+            *known = run.clone();
+        }
     }
 
     fn note_outage(&mut self, run: &Run, outage: Outage) {
@@ -267,9 +280,14 @@ impl<'a> Batch<'a> {
         of_target.map(case).collect()
     }
 
-    /// The end of the log: the longest outage, and the failures.
+    /// The end of the log: the longest outage, the unchecked runs, and the failures.
     pub(crate) fn lines(&self) -> Vec<String> {
         let mut lines = Vec::from_iter(self.longest_outage());
+        for ((target, why), (runs, run)) in &self.unchecked {
+            lines.push(format!("UNDECIDED {target}: nothing checked {}", counted(*runs, "run")));
+            lines.push(format!("     {why}"));
+            lines.push(format!("     Reproduce with: {}", self.started.command(&self.call, run, None)));
+        }
         for one in &self.failures {
             let word = if one.is_error { "ERROR" } else { "FAIL" };
             lines.push(format!("{word} {}: {}", one.target, one.headline(&self.seeds(one))));

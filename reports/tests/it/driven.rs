@@ -91,6 +91,68 @@ fn the_keys_of_a_compose_file_choose_operations_and_laws() {
 }
 
 #[test]
+fn a_project_file_sets_the_length_of_a_run_and_what_it_expects() {
+    needs_programs!();
+    let folder = edited(&[]);
+    let run = |keys: &str| {
+        let file = format!("system = 'compose.yaml'\n[workload]\n{keys}");
+        std::fs::write(folder.path().join("hogwash.toml"), file).unwrap();
+        hogwash(folder.path(), &[("OFFERS", "add count"), ("BUG", "add")], &["run", "hogwash.toml"])
+    };
+    assert_says(&run("duration = '4s'\nexpect = { updates = 'violated' }"), 1, &["VIOLATED, as expected"]);
+    let (_, late) = hogwash(folder.path(), &[], &["events", "latest", "--kind", "add", "--from", "5s"]);
+    assert!(!late.contains("key=counter"), "{late}");
+    assert_says(&run("duration = 'long'"), 2, &["hogwash.toml:3"]);
+    assert_says(&run("expect = { update = 'held' }"), 2, &["hogwash.toml:3", "`updates`"]);
+}
+
+#[test]
+fn the_processes_of_an_adapter_open_in_the_boot() {
+    needs_programs!();
+    let folder = edited(&[("client: adapter", "client: adapter\n  duration: 3s\n  boot: 2s")]);
+    hogwash(folder.path(), &[("OFFERS", "get put")], &["run", "compose.yaml"]);
+    let (_, events) = hogwash(folder.path(), &[], &["events", "latest"]);
+    let (before, _) = events.split_once(" submit ").expect(&events);
+    assert_eq!(
+        ["opens primary", "opens replica"].map(|line| before.matches(line).count()),
+        [3, 3],
+        "{before}"
+    );
+}
+
+#[test]
+fn the_oldest_request_to_a_node_lives_until_its_retry() {
+    needs_programs!();
+    let folder = edited(&[("client: adapter", "client: adapter\n  duration: 8s\n  timeout: 200ms")]);
+    let variables = [("OFFERS", "add count"), ("BUG", "add:retry")];
+    assert_says(&hogwash(folder.path(), &variables, &["run", "compose.yaml"]), 1, &["seed 0 updates "]);
+}
+
+#[test]
+fn the_image_of_valkey_runs_valkey_or_is_refused_as_a_target() {
+    needs_programs!();
+    let folder = tempfile::tempdir().unwrap();
+    let scenario =
+        "name = 'one'\nduration = '1s'\nnodes.db.image = 'valkey/valkey'\nworkload.client = 'redis'";
+    std::fs::write(folder.path().join("one.toml"), scenario).unwrap();
+    let path = std::env::var("PATH").unwrap();
+    if !path.split(':').any(|folder| Path::new(folder).join("valkey-server").exists()) {
+        assert_says(&hogwash(folder.path(), &[], &["run", "one.toml"]), 4, &["this host has only Redis"]);
+    }
+    let server = folder.path().join("valkey-server");
+    let script = "#!/bin/sh\n[ $1 != --version ] || exec echo Server v=7.2.99\necho it is Valkey\nexec redis-server \"$@\"";
+    std::fs::write(&server, script).unwrap();
+    std::fs::set_permissions(server, PermissionsExt::from_mode(0o755)).unwrap();
+    let path = format!("{}:{path}", folder.path().display());
+    assert_says(
+        &hogwash(folder.path(), &[("PATH", &path)], &["run", "one.toml"]),
+        0,
+        &["host's Valkey 7.2.99"],
+    );
+    assert_says(&hogwash(folder.path(), &[], &["events", "latest"]), 0, &["it is Valkey"]);
+}
+
+#[test]
 fn a_broken_adapter_is_never_the_fault_of_the_system() {
     needs_programs!();
     assert_says(&adapted("get put", "get", &["run"]), 4, &["no verdict", "the adapter answers `reading` to"]);
@@ -212,6 +274,37 @@ fn commands_run_in_the_order_of_their_kinds() {
 }
 
 #[test]
+fn short_commands_meet_between_any_two_of_their_calls() {
+    needs_programs!();
+    // The shell does all this by itself, and never waits.
+    let reads = "read -r first < /tmp/n; read -r second < /tmp/n; echo $$ 1<> /tmp/n; [ $first = $second ]";
+    let folder = harness(SET_UP, &[("first_a", "echo 0 > /tmp/n"), ("parallel_driver_b", reads)]);
+    let batch = hogwash(folder.path(), &[], &["fuzz", "compose.yaml", "--seeds=4", "--base=0", "--jobs=1"]);
+    assert_says(&batch, 1, &["`main/parallel_driver_b` ends with exit code 1"]);
+}
+
+#[test]
+fn two_reads_of_the_wall_clock_differ_in_a_harness() {
+    needs_programs!();
+    let rate = "python3 -S -c 'from time import time; [1 / (time() - time()) for _ in range(9)]'";
+    let folder = harness(SET_UP, &[("singleton_driver_a", rate)]);
+    assert_says(&hogwash(folder.path(), &[], &["run", "compose.yaml"]), 0, &["HELD"]);
+}
+
+#[test]
+fn a_run_that_nothing_has_checked_neither_passes_nor_ends_a_batch() {
+    needs_programs!();
+    let batch = ["fuzz", "compose.yaml", "--seeds=6", "--base=0", "--jobs=1", "--fail-fast"];
+    let silent = hogwash(harness(SET_UP, &[]).path(), &[], &batch);
+    assert_says(&silent, 4, &["0 failed, 0 passed, 6 undecided", "evaluated no assertion"]);
+    let hangs = "[ $(od -An -N1 -tu1 /dev/urandom) -lt 128 ] && sleep 20 || sleep 999";
+    let folder = harness(SET_UP, &[("singleton_driver_a", hangs), ("finally_b", "")]);
+    let told = ["0 failed", "`main/singleton_driver_a` hasn't ended", "after the faults Reproduce with:"];
+    assert_says(&hogwash(folder.path(), &[], &batch), 0, &told);
+    assert_says(&hogwash(folder.path(), &[], &[&batch[..], &["--strict"]].concat()), 5, &[]);
+}
+
+#[test]
 fn a_fault_on_several_nodes_spares_only_the_exempt_one() {
     needs_programs!();
     let folder = tempfile::tempdir().unwrap();
@@ -278,7 +371,7 @@ fn a_sweep_goes_on_without_an_evaluated_assertion_and_names_the_need_of_a_kill()
     let fail = assertion("always", "one start", true, false);
     let folder = counting(&format!("while len(ask()) < 2: time.sleep(0.2)\nos.system({fail:?})"));
     let sweep =
-        hogwash(folder.path(), &[], &["fuzz", "compose.yaml", "--sweep", "--jobs", "1", "--time-limit=1min"]);
+        hogwash(folder.path(), &[], &["fuzz", "compose.yaml", "--sweep", "--jobs", "1", "--fail-fast"]);
     assert_says(&sweep, 1, &["the assertion `one start` fails", "it seems to need a kill"]);
 }
 
@@ -304,8 +397,13 @@ fn a_harness_that_cannot_be_judged_says_why() {
         (SET_UP, &[("driver_a", "")][..], 2, "its name must begin with one of first_"),
         (SET_UP, &[("finally_a", "")], 2, "a test template needs a driver"),
         ("", &[("anytime_a", "")], 4, "no program has reported `setup_complete`"),
-        (SET_UP, &[("first_a", ""), ("anytime_b", "sleep 999")], 4, "no driver has ended by itself"),
-        (SET_UP, &[("anytime_a", "sleep 999"), ("finally_b", "")], 4, "`main/finally_b` can't run"),
+        (SET_UP, &[("first_a", ""), ("anytime_b", "sleep 999")], 4, "since `main/anytime_b` hasn't ended"),
+        (
+            SET_UP,
+            &[("anytime_a", "sleep 999"), ("finally_b", "")],
+            4,
+            "`main/finally_b` is left out, since `main/anytime_a` hasn't ended",
+        ),
         (&format!("{SET_UP}; exit"), &[("anytime_a", "")], 4, "no driver has begun"),
         (SET_UP, &[("anytime_a", r#"echo '{"antithesis_assert": 1'"#)], 4, "must be one line of JSON"),
         (SET_UP, &[], 4, "evaluated"),

@@ -101,6 +101,7 @@ pub(crate) fn keep(store: &Path, plan: &Plan, history: &str) -> PastRun {
         digest: digest.clone(),
         plan_digest: plan_digest(plan),
         nothing_served: None,
+        unchecked: None,
         outage: None,
         power_losses: Vec::new(),
         untested: Vec::new(),

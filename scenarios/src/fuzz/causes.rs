@@ -328,6 +328,7 @@ mod tests {
             judgements: broken.iter().map(judged).collect(),
             violations: broken.iter().map(of).collect(),
             nothing_served: None,
+            unchecked: None,
             outage: None,
             power_losses: Vec::new(),
             untested: Vec::new(),

@@ -137,6 +137,9 @@ pub mod inside {
     pub fn reseed(_: u64) {}
 
     /// Does nothing.
+    pub fn preempt(_: Option<u64>) {}
+
+    /// Does nothing.
     pub fn replace_texts(_: &BTreeMap<String, String>) {}
 
     /// Does nothing.

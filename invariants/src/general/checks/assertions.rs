@@ -15,8 +15,12 @@ pub(super) struct Assertions {
     excuses: Vec<Option<&'static str>>,
     /// The nodes that those have hit, with the first one's kind.
     excused: BTreeMap<NodeIndex, &'static str>,
-    /// The name of each that runs, and whether it is the last, for which there is no excuse.
-    commands: BTreeMap<u32, (String, bool)>,
+    /// The node and name of each that runs, and whether it is the last, for which there is no excuse.
+    commands: BTreeMap<u32, (NodeIndex, String, bool)>,
+    /// Whether a command has ended by itself since the drivers began.
+    has_ended: bool,
+    /// Why nothing has checked their work.
+    unchecked: Option<String>,
     /// By command, its first failure that is excused.
     warnings: BTreeMap<String, String>,
     skips: Skips,
@@ -38,6 +42,8 @@ impl Assertions {
             excuses: plan.faults.iter().map(excuse).collect(),
             excused: BTreeMap::new(),
             commands: BTreeMap::new(),
+            has_ended: false,
+            unchecked: None,
             warnings: BTreeMap::new(),
             skips: Skips::default(),
             seen: 0,
@@ -64,10 +70,14 @@ impl Assertions {
                 }
             }
             Fact::Command { number, name, is_last } => {
-                drop(self.commands.insert(*number, (name.clone(), *is_last)))
+                self.commands.insert(*number, (event.node, name.clone(), *is_last));
+                self.unchecked.take_if(|_| *is_last);
             }
+            Fact::Drive { .. } => self.has_ended = false,
+            Fact::Exit { .. } => self.commands.retain(|_, (node, ..)| *node != event.node),
             Fact::CommandEnd { number, failure, output } => {
-                let Some((name, is_last)) = self.commands.remove(number) else { return };
+                let Some((_, name, is_last)) = self.commands.remove(number) else { return };
+                self.has_ended = true;
                 let text = format!("the command `{name}` ends with {failure}");
                 match self.excused.get(&event.node).filter(|_| !is_last) {
                     _ if failure.is_empty() => self.seen += 1,
@@ -94,9 +104,27 @@ impl Assertions {
                     }
                 }
             }
-            Fact::Skip { .. } if self.is_harness => self.skips.observe(event),
+            Fact::Skip { what, why } if self.is_harness => self.observe_skip(event, what, why),
             _ => {}
         }
+    }
+
+    /// A run counts without its last command only if kills have ended the commands that didn't end, and others did.
+    fn observe_skip(&mut self, event: &Event, what: &str, why: &str) {
+        self.skips.observe(event);
+        let why = match self.commands.values().next() {
+            Some((_, name, _)) => format!("`{name}` hasn't ended within `finish-within` after the faults"),
+            None if self.has_ended => return,
+            None => why.to_owned(),
+        };
+        self.unchecked.get_or_insert(format!("{what} is left out, since {why}"));
+    }
+
+    /// Why the run of a harness is undecided, if it has made this many other `checks`.
+    pub(super) fn doubt(&self, checks: u64) -> Option<String> {
+        let is_silent = self.is_harness && self.seen + checks == 0;
+        let silence = "the harness evaluated no assertion, and none of its commands ended by itself";
+        self.unchecked.clone().or_else(|| is_silent.then(|| silence.to_owned()))
     }
 
     pub(super) fn remark(&self) -> Option<String> {

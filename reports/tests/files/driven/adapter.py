@@ -42,6 +42,13 @@ def slowly(found: Any) -> Any:
     return found
 
 
+def add_with_retry(db: Redis, request: Any) -> Any:
+    if db("SETNX", "retried", 1):
+        db("INCRBY", request["key"], request["amount"])
+        time.sleep(4)
+    return db("INCRBY", request["key"], request["amount"])
+
+
 def transact(db: Redis, steps: list[list[Any]]) -> list[list[Any]]:
     commands = [("LRANGE", key, 0, -1) if kind == "r" else ("RPUSH", key, new) for kind, key, new in steps]
     if BUG == "transact":
@@ -78,6 +85,7 @@ WRONG: Operations = {
     "unlock": lambda db, r: db("DEL", r["key"]),
     "leads": lambda _db, _r: False,
     "count": lambda db, r: db("GET", r["key"]),
+    "add:retry": add_with_retry,
     "count:local": lambda db, r: int(db("GET", r["key"]) or 0) - (r["local"] and db("ROLE")[0] != "master"),
     "put:short": lambda db, r: db("SET", r["key"], r["value"][:255]),
     "get": lambda db, r: print("reading", flush=True),
@@ -91,6 +99,7 @@ for line in sys.stdin:
     try:
         if request["op"] == "open":
             address = request["host"], request["port"]
+            print("opens", request["host"], file=sys.stderr, flush=True)
             answer: object = {"ok": os.environ.get("OFFERS", "").split() or list(RIGHT)}
         else:
             db = db or Redis(*address)

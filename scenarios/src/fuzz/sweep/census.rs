@@ -154,9 +154,7 @@ impl Counter<'_> {
             std::mem::take(&mut *lock(&seen));
         let times_ns = [changed_ns, read_ns, ready_ns].into_iter().flatten();
         let mut times_ns = times_ns.map(|at_ns| (at_ns / MILLISECOND + 1) * MILLISECOND);
-        // A harness may have only `unreachable` assertions, which say nothing until a fault makes one fail.
-        let is_driven = report.coverage.marks.contains_key(sim::description::Workload::DRIVER_RUNS);
-        let serves_nobody = report.nothing_served.is_some() && report.broken().is_empty() && !is_driven;
+        let serves_nobody = report.nothing_served.is_some() && report.broken().is_empty();
         let summary = report.summary();
         Ok(Some(Census {
             has_failed: serves_nobody || report.has(Judgement::Unexpected),

@@ -24,6 +24,12 @@ const EFFECTS: [(i64, &str); 2] = [
 
 impl Thread {
     pub(crate) async fn answer(self: &Rc<Self>, Call { number, args }: Call) -> Answer<Reply> {
+        if let Some(length) = super::conversation::preemption(&self.process.host, number) {
+            sim::time::sleep(length).await;
+            if self.is_over() {
+                return Err(Errno(libc::ESRCH));
+            }
+        }
         self.process.count_cpu();
         let args = self.limit_size(number, args)?;
         let is_local = self.sends_locally(number, args);

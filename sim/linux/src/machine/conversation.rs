@@ -1,4 +1,5 @@
-//! Commands beside a node's program whose input and output belong to their caller, and the random bytes that they get.
+//! Commands beside a node's program whose input and output belong to their caller, the random bytes that they get, and their
+//! preemption.
 
 use super::here::Here;
 use super::host::Host;
@@ -7,6 +8,7 @@ use super::io::descriptors::Descriptor;
 use super::io::lines::Lines;
 use super::io::open::{FileKind, Open};
 use super::io::pipes::Channel;
+use super::page::call;
 use super::process::{elf, launch};
 use crate::{End, Line, Program, Refusal};
 use sim::rng::Stream;
@@ -14,10 +16,18 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::task::{Context, Poll};
+use std::time::Duration;
+
+/// The share of system calls before which a thread is preempted, for how long at most, and how often that time may be halved.
+const PREEMPTED_SHARE: f64 = 0.125;
+const PREEMPTED_NS_MOST: u64 = 1_000_000;
+const HALVINGS: u64 = 8;
 
 thread_local! {
     /// By node, the seed of its random bytes and the number of its uses. Each world has its own thread.
     static SEEDS: RefCell<BTreeMap<String, (u64, u32)>> = const { RefCell::new(BTreeMap::new()) };
+    /// By node, what decides when its threads are preempted, if they are.
+    static PREEMPTIONS: RefCell<BTreeMap<String, Stream>> = const { RefCell::new(BTreeMap::new()) };
 }
 
 /// Runs `command` among the processes of the program, with its environment and user. `input` gives what it reads, and `None` at
@@ -105,4 +115,24 @@ pub(super) fn apply_seed(host: &Host) {
         host.shared.with(|page| page.random = stream.next_u64());
         host.entropy.replace(stream);
     }
+}
+
+/// From now on, `seed` holds the current node's threads for a moment before some of their system calls; `None` ends that. Calls on
+/// files take no time, so otherwise a short process would make all of them before another gets its turn.
+pub fn preempt(seed: Option<u64>) {
+    let node = sim::node::name();
+    PREEMPTIONS.with_borrow_mut(|all| match seed {
+        Some(seed) => all.insert(node.clone(), Stream::fixed(seed, &format!("node/{node}/preemptions"))),
+        None => all.remove(&node),
+    });
+}
+
+/// For how long a thread of `host` is preempted before the call `number`, if it is.
+pub(super) fn preemption(host: &Host, number: i64) -> Option<Duration> {
+    PREEMPTIONS.with_borrow_mut(|all| {
+        let rng = all.get_mut(host.name())?;
+        // A futex must still have the value that the program has seen.
+        let is_drawn = number != call::futex && call::name(number).is_some() && rng.chance(PREEMPTED_SHARE);
+        is_drawn.then(|| Duration::from_nanos(rng.below(0..PREEMPTED_NS_MOST) >> rng.below(0..HALVINGS)))
+    })
 }

@@ -1,6 +1,6 @@
 //! What a container's runtime does to the current node's program: it runs commands beside it, and replaces its files.
 
-pub use super::conversation::{converse, reseed};
+pub use super::conversation::{converse, preempt, reseed};
 
 use super::disk::Disk;
 use super::here::Here;

@@ -24,6 +24,9 @@ const TICK: Duration = Duration::from_millis(50);
 /// The most parallel drivers of a run, and the most `anytime_` commands beside them.
 const WIDTHS: [usize; 4] = [1, 2, 4, 8];
 const ANYTIME_MOST: usize = 2;
+/// The share of commands that wait for the next multiple of this time, and so start together. Computing is free, so most commands
+/// are over within milliseconds, and would never meet another by chance.
+const GATHERED: (f64, Duration) = (0.6, Duration::from_secs(2));
 /// How long a harness without templates goes on after the faults.
 const CALM: Duration = Duration::from_secs(10);
 /// How long the last command waits after a restart. Harnesses that never meet a kill don't expect a server that is still starting.
@@ -44,6 +47,8 @@ struct Run {
     is_given_up: bool,
     started: u32,
     running: BTreeMap<u32, (Kind, AbortHandle)>,
+    /// How long the command took that has ended last.
+    last_length: Duration,
     /// A command that hasn't ended by itself.
     killed: Option<String>,
     /// Whether a driver or an `anytime_` command has begun, and whether any command but the first has ended by itself.
@@ -104,11 +109,13 @@ pub(crate) async fn client(client: Client, commands: Vec<Command>) {
 
 /// Runs the command that `operation` draws, if the others allow that.
 async fn request(operation: Operation) {
-    let drawn = with(|run| {
-        let command = operation.chance().pick(&run.repeated).filter(|_| run.is_driving)?.clone();
-        Some((command, run.width, run.is_serial_waiting))
-    });
-    let Some((command, width, is_serial_waiting)) = drawn.flatten() else { return };
+    let mut rng = operation.chance();
+    let drawn = with(|run| Some((rng.pick(&run.repeated).filter(|_| run.is_driving)?.clone(), run.width)));
+    let Some((command, width)) = drawn.flatten() else { return };
+    if may_meet(&command, width) && rng.chance(GATHERED.0) {
+        gather(&mut rng).await;
+    }
+    let is_serial_waiting = with(|run| run.is_serial_waiting) == Some(true);
     match command.kind {
         Kind::Anytime if running(&[Kind::Anytime]) < ANYTIME_MOST => {}
         Kind::Parallel
@@ -125,6 +132,28 @@ async fn request(operation: Operation) {
     if with(|run| run.is_driving) == Some(true) && is_up(command.node) {
         execute(command).await;
     }
+}
+
+/// Whether `command` may run beside others, in a run with `width` parallel drivers.
+fn may_meet(command: &Command, width: usize) -> bool {
+    command.kind == Kind::Anytime || command.kind == Kind::Parallel && width > 1
+}
+
+/// Begins or ends preemptions in the containers whose commands may meet.
+fn preempt(seed: Option<u64>) {
+    let nodes = with(|run| {
+        BTreeSet::from_iter(run.repeated.iter().filter(|one| may_meet(one, run.width)).map(|one| one.node))
+    });
+    nodes.into_iter().flatten().for_each(|node| control::on(node, || linux::inside::preempt(seed)));
+}
+
+/// Waits until others start, and then for a part of a command's length, so that any step of one can meet any step of another.
+async fn gather(rng: &mut Stream) {
+    let period_ns = u64::try_from(GATHERED.1.as_nanos()).unwrap_or(u64::MAX);
+    sleep_until(Instant::from_nanos(Instant::now().as_nanos().next_multiple_of(period_ns))).await;
+    let length = with(|run| run.last_length).unwrap_or_default().min(GATHERED.1);
+    let part = rng.unit();
+    sleep(length.mul_f64(part * part)).await;
 }
 
 /// Draws a run's commands from `all`. Returns it with its template, its first command and its singleton.
@@ -187,20 +216,7 @@ async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
     node::record(Fact::Drive { template });
     sdk::resume_faults();
     sleep(TICK).await;
-    with(|run| (run.is_driving, run.heard_before) = (true, sdk::evaluated()));
-    let singleton = singleton
-        .map(|command| spawn(async move { await_up(&command, within).await && execute(command).await }));
-    let end = Instant::now() + deployment.duration(Workload::DRIVE_FOR.0);
-    while Instant::now() < end
-        && !fault::are_over()
-        && !singleton.as_ref().is_some_and(|task| task.is_finished())
-    {
-        if (commands.is_empty() || running(&WITH_FAULTS) > 0) && !throttle::is_pausing() {
-            coverage::reach(Workload::DRIVER_RUNS);
-        }
-        sleep(TICK).await;
-    }
-    with(|run| run.is_driving = false);
+    drive(&deployment, singleton, seed).await;
     if with(|run| run.has_template && !run.has_driven) == Some(true) {
         return give_up("no driver has begun: a container with commands must not end".to_owned());
     }
@@ -212,6 +228,33 @@ async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
     let failed = with(|run| std::mem::take(&mut run.failed)).unwrap_or_default();
     failed.into_iter().filter(|node| control::process(*node).is_none()).for_each(control::start_by_hand);
     control::end_load();
+}
+
+/// Lets the drivers and the faults run.
+async fn drive(deployment: &Deployment, singleton: Option<Command>, seed: u64) {
+    preempt(Some(seed));
+    with(|run| (run.is_driving, run.heard_before) = (true, sdk::evaluated()));
+    let (mut length, within) =
+        (deployment.duration(Workload::DRIVE_FOR.0), deployment.duration(FINISH_WITHIN));
+    // A singleton has a length of its own. It should also meet the recovery, and may only wait for that.
+    if singleton.is_some() && !length.is_zero() {
+        length = Stream::fixed(seed, "harness/length").duration(length / 3..length);
+    }
+    let singleton = singleton
+        .map(|command| spawn(async move { await_up(&command, within).await && execute(command).await }));
+    let end = Instant::now() + length;
+    while Instant::now() < end
+        && !fault::are_over()
+        && !singleton.as_ref().is_some_and(|task| task.is_finished())
+    {
+        let is_service = with(|run| run.has_template) != Some(true);
+        if (is_service || running(&WITH_FAULTS) > 0) && !throttle::is_pausing() {
+            coverage::reach(Workload::DRIVER_RUNS);
+        }
+        sleep(TICK).await;
+    }
+    with(|run| run.is_driving = false);
+    preempt(None);
 }
 
 /// Records the commands that some run could draw as marks, so that a batch lists those that no run has started.
@@ -276,7 +319,6 @@ pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
     {
         sleep(TICK).await;
     }
-    let is_hung = running(&WITH_FAULTS) > 0;
     with(|run| Vec::from_iter(run.running.values().map(|(_, task)| task.clone())))
         .iter()
         .flatten()
@@ -289,10 +331,6 @@ pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
             what: format!("`{}`", skipped.name),
             why: format!("`{killed}` didn't end by itself"),
         });
-        if is_hung && other.is_none() {
-            let name = skipped.name;
-            give_up(format!("`{name}` can't run, since a command hasn't ended within `finish-within`"));
-        }
         last = other;
     }
     if let Some(restarted) = with(|run| run.restarted).flatten().filter(|_| last.is_some()) {
@@ -312,9 +350,10 @@ pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
         Some(last) if !finish(&last, within).await && !is_up(last.node) => {
             give_up(format!("the container of `{}` has ended before it", last.name));
         }
-        None if with(is_idle) == Some(true) => {
-            give_up("no driver has ended by itself, and no assertion was evaluated meanwhile".to_owned());
-        }
+        None if with(is_idle) == Some(true) => node::record(Fact::Skip {
+            what: "the check of the drivers' work".to_owned(),
+            why: "no driver has ended by itself, and no assertion was evaluated meanwhile".to_owned(),
+        }),
         _ => {}
     }
     true
@@ -360,9 +399,11 @@ async fn execute(command: Command) -> bool {
         with(|run| run.has_driven = true);
         coverage::reach(Workload::DRIVER_RUNS);
     }
+    let begun = Instant::now();
     let has_ended = task.await.is_ok_and(|has_ended| has_ended);
     with(|run| {
         run.running.remove(&number);
+        run.last_length = begun.elapsed();
         run.has_ended |= has_ended && kind != Kind::First;
         run.killed = run.killed.take().or((!has_ended).then_some(name));
     });

@@ -49,9 +49,11 @@ pub(super) const SETTINGS: &[Setting] = &[
     },
 ];
 
-/// The least time that a read of the wall clock takes. Applications make IDs from its microseconds.
+/// The least time that a read of the wall clock takes. Applications make IDs from its microseconds, and a harness's
+/// drivers divide by the time that their work took.
 pub(super) fn wall_read_ns(deployment: &Deployment) -> u64 {
     let is_application = deployment.workload().is_application()
+        || crate::harness::is_used(deployment)
         || deployment.nodes.iter().any(|node| outside::is_stand_in(deployment, &node.role));
     if is_application && !deployment.flag(FAST_CLOCK) { 1_000 } else { 0 }
 }
