@@ -100,17 +100,21 @@ impl<'a> Build<'a> {
         Built { root: self.root(self.recipe.stages.len() - 1), path, gems, skipped: self.skipped() }
     }
 
-    /// Whether it was begun before, in files and folders of its own. Links in their place would have it write elsewhere.
+    /// Whether it was begun before, in files and folders of its own.
     fn exists(&self) -> bool {
-        let own = matching(&self.folder, "stage-*");
-        self.root(self.recipe.stages.len() - 1).with_extension("steps").is_file()
-            && !own.iter().chain([&self.folder]).any(|path| path.is_symlink())
+        self.root(self.recipe.stages.len() - 1).with_extension("steps").is_file() && !self.has_links()
     }
 
-    /// Brings it up to date. Without consent it only copies files, and returns `None` if it was never begun.
+    /// Links in place of its files and folders would have it write elsewhere.
+    fn has_links(&self) -> bool {
+        matching(&self.folder, "stage-*").iter().chain([&self.folder]).any(|path| path.is_symlink())
+    }
+
+    /// Brings it up to date. Without consent it only copies files, and returns `None` if it has commands and was never begun.
     pub(super) fn run(mut self, has_consent: bool) -> Result<Option<Built>> {
         self.has_consent = has_consent;
-        if !has_consent && !self.exists() {
+        let may_copy = if self.recipe.has_commands() { self.exists() } else { !self.has_links() };
+        if !has_consent && !may_copy {
             return Ok(None);
         }
         // Commands with different stores share it.
@@ -162,6 +166,7 @@ impl<'a> Build<'a> {
         for (number, step) in all.iter().enumerate() {
             let (inputs, files) = match step {
                 Step::Skipped(_) => continue,
+                Step::Script(_) if !self.has_consent && !recipe.has_commands() => continue,
                 Step::Script(_) | Step::Folder(_) => (String::new(), Vec::new()),
                 Step::Copy { from: Source::Stage(other), .. } if recipe.is_for_browsers(*other) => continue,
                 Step::Copy { from: Source::Stage(other), patterns, .. } => (

@@ -285,7 +285,10 @@ impl Project {
         let lacks_build = |service: &Service| match (&service.recipe, &service.pin) {
             (Some(recipe), _) if !recipe.missing().is_empty() => false,
             (Some(_), Some(pin)) => !pin.is_built,
-            _ => service.to_build().is_some() && service.installed.is_none(),
+            _ => {
+                service.to_build().is_some_and(dockerfile::Recipe::has_commands)
+                    && service.installed.is_none()
+            }
         };
         let needs_build = self.services.iter().any(lacks_build)
             || self.left_out.iter().any(|service| service.recipe.is_some());

@@ -254,7 +254,7 @@ impl Service {
     pub(super) fn to_build(&self) -> Option<&Recipe> {
         self.recipe
             .as_ref()
-            .filter(|recipe| !self.is_shipped() && (recipe.has_work() || !recipe.edits().is_empty()))
+            .filter(|recipe| !self.is_shipped() && (recipe.has_commands() || recipe.changes_modes()))
     }
 
     /// The steps of its Dockerfile that the host skips, apart from [those of a build](Self::to_build).

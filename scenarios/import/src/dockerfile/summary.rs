@@ -73,24 +73,24 @@ impl Recipe {
     pub(crate) fn edits(&self) -> Vec<String> {
         let writes = self.scripts().flat_map(|script| script.writes.clone());
         let commands = self.commands(|words| !is_tool(words) && words[0] != "mkdir");
-        commands.into_iter().chain(writes).chain(self.modes()).collect()
+        commands.into_iter().chain(writes).collect()
     }
 
-    /// The copies whose `--chmod` lets a file be executed that can't be on the host.
-    fn modes(&self) -> impl Iterator<Item = String> {
-        let lacks_right = |file: &PathBuf| file.metadata().is_ok_and(|file| file.mode() & 0o111 == 0);
-        self.steps().into_iter().filter_map(move |step| {
-            let Step::Copy { from, patterns, target, is_executable: true } = step else { return None };
-            let is_needed = match from {
-                Source::Folder(folder) => {
-                    let found = patterns.iter().flat_map(|pattern| matching(folder, pattern));
-                    let mut files =
-                        found.flat_map(|path| crate::change::sources(&path, &|path| self.ignored.has(path)));
-                    files.any(|file| lacks_right(&file))
-                }
-                Source::Stage(_) => true,
-            };
-            is_needed.then(|| format!("COPY --chmod=+x {} {target}", patterns.join(" ")))
+    /// Whether any of its commands must run.
+    pub(crate) fn has_commands(&self) -> bool {
+        self.has_work() || !self.edits().is_empty()
+    }
+
+    /// Whether the `--chmod` of a copy lets a file be executed that can't be on the host.
+    pub(crate) fn changes_modes(&self) -> bool {
+        let lacks_right = |file: PathBuf| file.metadata().is_ok_and(|file| file.mode() & 0o111 == 0);
+        let files = |path: PathBuf| crate::change::sources(&path, &|path| self.ignored.has(path));
+        self.steps().into_iter().any(|step| match step {
+            Step::Copy { from: Source::Folder(folder), patterns, is_executable: true, .. } => {
+                patterns.iter().flat_map(|pattern| matching(folder, pattern)).flat_map(files).any(lacks_right)
+            }
+            Step::Copy { is_executable, .. } => *is_executable,
+            _ => false,
         })
     }
 
@@ -108,9 +108,10 @@ impl Recipe {
             }
             Step::Copy { .. } | Step::Folder(_) => Vec::new(),
         });
-        let folders = self.commands(|words| words[0] == "mkdir");
-        let of_build = folders.into_iter().chain(self.edits()).chain(self.not_ignored());
-        distinct(skipped.chain(of_build.filter(|_| built.is_none())))
+        // A build that has only copied files has run no script.
+        let folders = self.commands(|words| words[0] == "mkdir" && built.is_none_or(BTreeMap::is_empty));
+        let of_build = self.edits().into_iter().chain(self.not_ignored());
+        distinct(skipped.chain(folders).chain(of_build.filter(|_| built.is_none())))
     }
 
     /// Names the files that are on a node without a build, although `.dockerignore` keeps them from the image.
