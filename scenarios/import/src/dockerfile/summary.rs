@@ -83,15 +83,23 @@ impl Recipe {
 
     /// Whether the `--chmod` of a copy lets a file be executed that can't be on the host.
     pub(crate) fn changes_modes(&self) -> bool {
-        let lacks_right = |file: PathBuf| file.metadata().is_ok_and(|file| file.mode() & 0o111 == 0);
-        let files = |path: PathBuf| crate::change::sources(&path, &|path| self.ignored.has(path));
         self.steps().into_iter().any(|step| match step {
-            Step::Copy { from: Source::Folder(folder), patterns, is_executable: true, .. } => {
-                patterns.iter().flat_map(|pattern| matching(folder, pattern)).flat_map(files).any(lacks_right)
-            }
+            Step::Copy { from: Source::Folder(folder), patterns, is_executable: true, .. } => patterns
+                .iter()
+                .flat_map(|pattern| matching(folder, pattern))
+                .any(|path| self.has_plain_file(&path)),
             Step::Copy { is_executable, .. } => *is_executable,
             _ => false,
         })
+    }
+
+    /// Whether a file at or below `path` is copied, and can't be executed.
+    fn has_plain_file(&self, path: &Path) -> bool {
+        match path.symlink_metadata() {
+            _ if self.ignored.has(path) => false,
+            Ok(entry) if entry.is_dir() => matching(path, "*").iter().any(|inner| self.has_plain_file(inner)),
+            entry => entry.is_ok_and(|entry| entry.mode() & 0o111 == 0),
+        }
     }
 
     /// What its image has and the host lacks, but for its [work](Self::work). `built` has what a build has skipped, by script.
