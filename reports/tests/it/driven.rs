@@ -284,6 +284,28 @@ fn short_commands_meet_between_any_two_of_their_calls() {
 }
 
 #[test]
+fn a_preempted_thread_may_close_a_file_while_others_open_theirs() {
+    needs_programs!();
+    let work = "lambda: [os.close(os.open('/tmp', 0)) for _ in range(99)]";
+    let threads =
+        format!("import os, threading; [threading.Thread(target={work}).start() for _ in range(3)]");
+    let folder = harness(SET_UP, &[("anytime_a", &format!("python3 -S -c \"{threads}\""))]);
+    let run = ["run", "compose.yaml", "--set", "workload.drive-for=3s"];
+    assert_says(&hogwash(folder.path(), &[], &run), 0, &["HELD", "anytime_a"]);
+}
+
+#[test]
+fn one_driver_runs_after_the_faults_if_its_container_was_down_until_then() {
+    needs_programs!();
+    let entry = format!("test -e /up || {{ {SET_UP}; touch /up; sleep 0.05; exit 1; }}");
+    let folder = harness(&entry, &[("anytime_a", ""), ("finally_b", "")]);
+    let compose = std::fs::read_to_string(folder.path().join("compose.yaml")).unwrap();
+    let server = compose.replace("workload: {", "workload: { x-hogwash: { kind: server, exempt: kill },");
+    std::fs::write(folder.path().join("compose.yaml"), server).unwrap();
+    assert_says(&hogwash(folder.path(), &[], &["run", "compose.yaml"]), 1, &["main: anytime_a, finally_b"]);
+}
+
+#[test]
 fn two_reads_of_the_wall_clock_differ_in_a_harness() {
     needs_programs!();
     let rate = "python3 -S -c 'from time import time; [1 / (time() - time()) for _ in range(9)]'";
@@ -404,7 +426,7 @@ fn a_harness_that_cannot_be_judged_says_why() {
             4,
             "`main/finally_b` is left out, since `main/anytime_a` hasn't ended",
         ),
-        (&format!("{SET_UP}; exit"), &[("anytime_a", "")], 4, "no driver has begun"),
+        (&format!("{SET_UP}; exit"), &[("anytime_a", "")], 4, "with commands must not end"),
         (SET_UP, &[("anytime_a", r#"echo '{"antithesis_assert": 1'"#)], 4, "must be one line of JSON"),
         (SET_UP, &[], 4, "evaluated"),
         (SET_UP, &[("anytime_a", "echo sorry; exit 3")], 1, "`main/anytime_a` ends with exit code 3: sorry"),

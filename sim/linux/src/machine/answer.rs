@@ -24,12 +24,6 @@ const EFFECTS: [(i64, &str); 2] = [
 
 impl Thread {
     pub(crate) async fn answer(self: &Rc<Self>, Call { number, args }: Call) -> Answer<Reply> {
-        if let Some(length) = super::conversation::preemption(&self.process.host, number) {
-            sim::time::sleep(length).await;
-            if self.is_over() {
-                return Err(Errno(libc::ESRCH));
-            }
-        }
         self.process.count_cpu();
         let args = self.limit_size(number, args)?;
         let is_local = self.sends_locally(number, args);
@@ -42,6 +36,12 @@ impl Thread {
         self.check_addresses()?;
         if is_local && answer.is_ok() {
             sim::time::sleep(super::net::sockets::LOCAL_ROUND).await;
+        }
+        // Not before the call, since the thread may have done its part already, such as closing a descriptor.
+        if !matches!(answer, Ok(Reply::Open(..)))
+            && let Some(length) = super::conversation::preemption(&self.process.host, number)
+        {
+            sim::time::sleep(length).await;
         }
         match answer {
             Ok(Reply::Answer(0..)) if output(number).is_some_and(|index| args[index] == 0) => {

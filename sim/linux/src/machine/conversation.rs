@@ -18,7 +18,7 @@ use std::rc::Rc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-/// The share of system calls before which a thread is preempted, for how long at most, and how often that time may be halved.
+/// The share of system calls after which a thread is preempted, for how long at most, and how often that time may be halved.
 const PREEMPTED_SHARE: f64 = 0.125;
 const PREEMPTED_NS_MOST: u64 = 1_000_000;
 const HALVINGS: u64 = 8;
@@ -117,7 +117,7 @@ pub(super) fn apply_seed(host: &Host) {
     }
 }
 
-/// From now on, `seed` holds the current node's threads for a moment before some of their system calls; `None` ends that. Calls on
+/// From now on, `seed` holds the current node's threads for a moment after some of their system calls; `None` ends that. Calls on
 /// files take no time, so otherwise a short process would make all of them before another gets its turn.
 pub fn preempt(seed: Option<u64>) {
     let node = sim::node::name();
@@ -127,12 +127,11 @@ pub fn preempt(seed: Option<u64>) {
     });
 }
 
-/// For how long a thread of `host` is preempted before the call `number`, if it is.
+/// For how long a thread of `host` is preempted after the call `number`, if it is.
 pub(super) fn preemption(host: &Host, number: i64) -> Option<Duration> {
     PREEMPTIONS.with_borrow_mut(|all| {
         let rng = all.get_mut(host.name())?;
-        // A futex must still have the value that the program has seen.
-        let is_drawn = number != call::futex && call::name(number).is_some() && rng.chance(PREEMPTED_SHARE);
+        let is_drawn = call::name(number).is_some() && rng.chance(PREEMPTED_SHARE);
         is_drawn.then(|| Duration::from_nanos(rng.below(0..PREEMPTED_NS_MOST) >> rng.below(0..HALVINGS)))
     })
 }

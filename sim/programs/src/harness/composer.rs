@@ -112,7 +112,7 @@ async fn request(operation: Operation) {
     let mut rng = operation.chance();
     let drawn = with(|run| Some((rng.pick(&run.repeated).filter(|_| run.is_driving)?.clone(), run.width)));
     let Some((command, width)) = drawn.flatten() else { return };
-    if may_meet(&command, width) && rng.chance(GATHERED.0) {
+    if may_meet(&command, width) && rng.chance(GATHERED.0) && with(|run| run.has_driven) == Some(true) {
         gather(&mut rng).await;
     }
     let is_serial_waiting = with(|run| run.is_serial_waiting) == Some(true);
@@ -217,9 +217,6 @@ async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
     sdk::resume_faults();
     sleep(TICK).await;
     drive(&deployment, singleton, seed).await;
-    if with(|run| run.has_template && !run.has_driven) == Some(true) {
-        return give_up("no driver has begun: a container with commands must not end".to_owned());
-    }
     fault::pause(Duration::MAX);
     while fault::are_stopping() {
         sleep(TICK).await;
@@ -227,6 +224,13 @@ async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
     // A full disk may have ended a server that nothing restarts, and the last commands would wait for it forever.
     let failed = with(|run| std::mem::take(&mut run.failed)).unwrap_or_default();
     failed.into_iter().filter(|node| control::process(*node).is_none()).for_each(control::start_by_hand);
+    if with(|run| run.has_template && !run.has_driven) == Some(true) {
+        // Kills may have kept their container down all the time. One of them then runs without faults.
+        sleep(TICK).await;
+        if with(|run| run.restarted.is_none() || run.repeated.is_empty()) == Some(true) {
+            return give_up("no driver has begun: a container with commands must not end".to_owned());
+        }
+    }
     control::end_load();
 }
 
@@ -339,7 +343,7 @@ pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
     let is_idle = |run: &mut Run| run.has_template && !run.has_ended && run.heard_before == sdk::evaluated();
     // If kills have left nothing to judge, one more command runs without faults, and shows what they did.
     let again = with(|run| {
-        let is_due = last.is_none() && run.restarted.is_some() && is_idle(run);
+        let is_due = run.restarted.is_some() && (!run.has_driven || last.is_none() && is_idle(run));
         run.repeated.first().filter(|_| is_due).cloned()
     });
     if let Some(command) = again.flatten() {
