@@ -251,8 +251,9 @@ impl Project {
     pub fn missing(&self) -> Option<String> {
         let of_machine = self.services.iter().filter(|service| !service.is_shipped());
         let (members, others): (Vec<_>, Vec<_>) = of_machine.partition(|service| service.product.is_some());
-        let products =
-            others.into_iter().filter_map(Service::known).filter(|product| !product.is_installed());
+        let products = others
+            .into_iter()
+            .filter_map(|one| one.known().filter(|product| !product.has_stand_in(&one.image)));
         let of_member = |service: &Service| {
             let why = service.instance()?.missing()?;
             Some(format!(
@@ -284,7 +285,10 @@ impl Project {
         let lacks_build = |service: &Service| match (&service.recipe, &service.pin) {
             (Some(recipe), _) if !recipe.missing().is_empty() => false,
             (Some(_), Some(pin)) => !pin.is_built,
-            _ => service.to_build().is_some() && service.installed.is_none(),
+            _ => {
+                service.to_build().is_some_and(dockerfile::Recipe::has_commands)
+                    && service.installed.is_none()
+            }
         };
         let needs_build = self.services.iter().any(lacks_build)
             || self.left_out.iter().any(|service| service.recipe.is_some());

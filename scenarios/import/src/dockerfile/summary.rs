@@ -5,6 +5,7 @@ use super::steps::{Source, Step, is_tool};
 use super::{Recipe, Stage, image_name};
 use crate::files::{matching, within};
 use std::collections::{BTreeMap, BTreeSet};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 /// The number of ignored files that are named.
@@ -71,7 +72,34 @@ impl Recipe {
     /// The commands that change or write files, such as `chmod +x`.
     pub(crate) fn edits(&self) -> Vec<String> {
         let writes = self.scripts().flat_map(|script| script.writes.clone());
-        self.commands(|words| !is_tool(words) && words[0] != "mkdir").into_iter().chain(writes).collect()
+        let commands = self.commands(|words| !is_tool(words) && words[0] != "mkdir");
+        commands.into_iter().chain(writes).collect()
+    }
+
+    /// Whether any of its commands must run.
+    pub(crate) fn has_commands(&self) -> bool {
+        self.has_work() || !self.edits().is_empty()
+    }
+
+    /// Whether the `--chmod` of a copy lets a file be executed that can't be on the host.
+    pub(crate) fn changes_modes(&self) -> bool {
+        self.steps().into_iter().any(|step| match step {
+            Step::Copy { from: Source::Folder(folder), patterns, is_executable: true, .. } => patterns
+                .iter()
+                .flat_map(|pattern| matching(folder, pattern))
+                .any(|path| self.has_plain_file(&path)),
+            Step::Copy { is_executable, .. } => *is_executable,
+            _ => false,
+        })
+    }
+
+    /// Whether a file at or below `path` is copied, and can't be executed.
+    fn has_plain_file(&self, path: &Path) -> bool {
+        match path.symlink_metadata() {
+            _ if self.ignored.has(path) => false,
+            Ok(entry) if entry.is_dir() => matching(path, "*").iter().any(|inner| self.has_plain_file(inner)),
+            entry => entry.is_ok_and(|entry| entry.mode() & 0o111 == 0),
+        }
     }
 
     /// What its image has and the host lacks, but for its [work](Self::work). `built` has what a build has skipped, by script.
@@ -88,9 +116,10 @@ impl Recipe {
             }
             Step::Copy { .. } | Step::Folder(_) => Vec::new(),
         });
-        let folders = self.commands(|words| words[0] == "mkdir");
-        let of_build = folders.into_iter().chain(self.edits()).chain(self.not_ignored());
-        distinct(skipped.chain(of_build.filter(|_| built.is_none())))
+        // A build that has only copied files has run no script.
+        let folders = self.commands(|words| words[0] == "mkdir" && built.is_none_or(BTreeMap::is_empty));
+        let of_build = self.edits().into_iter().chain(self.not_ignored());
+        distinct(skipped.chain(folders).chain(of_build.filter(|_| built.is_none())))
     }
 
     /// Names the files that are on a node without a build, although `.dockerignore` keeps them from the image.

@@ -37,6 +37,12 @@ impl Thread {
         if is_local && answer.is_ok() {
             sim::time::sleep(super::net::sockets::LOCAL_ROUND).await;
         }
+        // Not before the call, since the thread may have done its part already, such as closing a descriptor.
+        if !matches!(answer, Ok(Reply::Open(..)))
+            && let Some(length) = super::conversation::preemption(&self.process.host, number)
+        {
+            sim::time::sleep(length).await;
+        }
         match answer {
             Ok(Reply::Answer(0..)) if output(number).is_some_and(|index| args[index] == 0) => {
                 Err(Errno(libc::EFAULT))
