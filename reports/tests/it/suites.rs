@@ -74,14 +74,14 @@ fn needs_its_margin(test: &Value) -> bool {
 fn unittest_has_a_verdict_and_a_junit_case_for_each_test() {
     needs_programs!();
     let Some(project) = Project::of("python", "/usr/bin/python3 -V") else { return };
-    let fuzz = "hogwash fuzz --jobs 1 --seeds 3 --skip test_shop.Shop.test_offer --junit tests.xml -- /usr/bin/python3 -m unittest";
+    let fuzz = "hogwash fuzz --jobs 1 --seeds 1 --skip test_shop.Shop.test_offer --junit tests.xml -- /usr/bin/python3 -m unittest";
     let words = [
-        "BROKEN test_shop.Shop.test_broken",
+        "FAILED test_shop.Shop.test_broken",
         "test_shop.py:11: AssertionError: None != 'short'",
-        "BROKEN test_shop.Shop.test_hang",
+        "FAILED test_shop.Shop.test_hang",
         "in   test_hang (test_shop.py:14)",
         " UNNAMED_VARIABLE",
-        "4 tests on 3 seeds: 1 passed, 2 broken, 1 skipped",
+        "4 tests on 1 seed: 1 passed, 2 failed, 1 skipped",
     ];
     project.expect(&format!("UNNAMED_VARIABLE=1 {fuzz}"), 1, &words);
     project.expect(
@@ -95,6 +95,34 @@ fn unittest_has_a_verdict_and_a_junit_case_for_each_test() {
     project.expect(&format!("SHOP_MODE=short {}", one("test_broken")), 0, &["1 passed"]);
     project.expect(&one("test_orders"), 4, &["NOTHING TESTED", "is skipped: no database"]);
     project.expect(&one("test_misspelt"), 4, &["NOTHING TESTED"]);
+}
+
+#[test]
+#[ignore = "slow: about 40 runs of Python"]
+fn a_test_is_broken_only_after_twelve_seeds_and_timeouts_end_in_either_order() {
+    needs_programs!();
+    let Some(project) = Project::of("ties", "/usr/bin/python3 -V") else { return };
+    let words = [
+        "BROKEN test_ties.Ties.test_broken: fails 15 of 15 runs",
+        "FLAKY test_ties.Ties.test_dice",
+        "FLAKY test_ties.Ties.test_timeouts",
+        "If it passes without hogwash",
+    ];
+    project.expect(
+        "hogwash fuzz --jobs 1 --seeds 3 --set stalls=off -- /usr/bin/python3 -m unittest",
+        1,
+        &words,
+    );
+}
+
+#[test]
+fn a_lone_thread_gets_pauses_on_the_seeds_with_long_stalls() {
+    needs_programs!();
+    let Some(project) = Project::of("ties", "true") else { return };
+    let script = "read begun _ </proc/uptime; sleep 1; sleep 1; sleep 1; read ended _ </proc/uptime; exit $((${ended%.*} - ${begun%.*} > 3))";
+    let fuzz =
+        format!("hogwash fuzz --jobs 1 --base 7 --seeds 3 --set test.longest-pause=30s -- sh -c '{script}'");
+    project.expect(&fuzz, 1, &["cause: a slow machine. It fails if the process pauses for "]);
 }
 
 #[test]
@@ -188,6 +216,44 @@ fn a_goroutine_that_stays_busy_hangs_or_leaks() {
 }
 
 #[test]
+#[ignore = "slow: computes for half a minute"]
+fn a_loop_around_select_hangs() {
+    needs_programs!();
+    let Some(project) = Project::of("go", "go version") else { return };
+    // The loop is interrupted at a moment that differs between runs, so the exit code may be 1 or 3.
+    let line = "! hogwash fuzz --seeds 1 --set drain=5s --test TestSelects -- go test ./timing";
+    project.expect(line, 0, &["it has been busy for 500ms", "runs\n         in   shop/timing.TestSelects"]);
+}
+
+#[test]
+#[ignore = "slow: builds tests in Go"]
+fn goroutines_with_short_sleeps_take_turns_and_never_stall_in_the_runtime() {
+    needs_programs!();
+    let Some(project) = Project::of("go", "go test -c ./timing") else { return };
+    project.expect("hogwash fuzz --seeds 3 --set stalls=off --test TestShortSleeps -- ./timing.test", 0, &[]);
+    let run =
+        "hogwash run target/hogwash/.tests/*.toml --set test.tests=TestRaceAndSleep --set stalls=on --seed";
+    let line =
+        format!("for seed in $(seq 12); do {run} $seed; hogwash events latest --kind stall; done; true");
+    let text = project.expect(&line, 0, &["an atomic instruction stack="]);
+    assert!(!text.contains("an atomic instruction stack=runtime."), "{text}");
+}
+
+#[test]
+#[ignore = "slow: builds tests in Go"]
+fn a_cause_does_not_depend_on_the_seed_that_fails_first() {
+    needs_programs!();
+    let Some(project) = Project::of("go", "go test -c ./timing") else { return };
+    // These fail first by one long stall, and by five brief ones.
+    for (flags, name, kind) in
+        [("--base 15", "TestRaceAndSleep", "race"), ("--base 54 --stalls", "TestShortMargin", "slow-machine")]
+    {
+        let tests = project.tests(&format!("{flags} --fail-fast --test {name} -- ./timing.test"));
+        project.is_flaky(&tests[name], kind, "not done");
+    }
+}
+
+#[test]
 #[ignore = "slow: builds tests in Go"]
 fn go_test_keeps_its_events_and_coverage() {
     needs_programs!();
@@ -264,6 +330,21 @@ fn node_blames_only_the_test_that_hangs_or_exits() {
         4,
         &["NOTHING TESTED"],
     );
+}
+
+#[test]
+#[ignore = "slow: two starts of Node.js"]
+fn node_blames_a_test_for_an_assertion_after_its_end() {
+    needs_programs!();
+    let line = "node -e 'process.exit(+(parseInt(process.versions.node) < 26))'";
+    let Some(project) = Project::of("node-late", line) else { return };
+    let words = [
+        "FAILED late.test.mjs > ends early",
+        "late.test.mjs:5: after the test's end: AssertionError",
+        "1 !== 2",
+        "2 tests on 1 seed: 1 passed, 1 failed",
+    ];
+    project.expect("hogwash fuzz --seeds 1 -- node --test", 1, &words);
 }
 
 #[test]

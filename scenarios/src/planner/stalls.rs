@@ -16,7 +16,7 @@ const ON: &str = MODES[2];
 const FAULT: &str = "stalls";
 /// With one core, Go and other runtimes would run nothing else while a thread is held.
 const CORES: u32 = 4;
-/// From this remainder of a seed by 12 on, one stall of each test may be as long as a pause.
+/// From this remainder of a seed by 12 on, one stall of each test may be as long as a pause, and a lone thread gets pauses.
 const FIRST_LONG: u64 = 7;
 
 fn key(role: &str) -> String {
@@ -60,10 +60,7 @@ fn vary_suites(plan: &mut Plan) {
         let longest_ns = sim::duration_text::parse(longest).unwrap_or(0);
         let nodes = plan.nodes.iter().filter(|node| node.role == role).map(|node| node.name.clone());
         let mut stall = Stall::on(nodes.collect());
-        // Only a runner tells where a test begins, and each test gets one long stall.
-        let has_long = plan.seed % 12 >= FIRST_LONG
-            && longest_ns > stall.longest_ns
-            && Runner::of(&plan.settings, &role) != Some(Runner::ExitCode);
+        let has_long = plan.seed % 12 >= FIRST_LONG && longest_ns > stall.longest_ns;
         let (mode, name) = match kind {
             SeedKind::Stalls if has_long => (READY, Some("stalls")),
             SeedKind::Stalls => (ON, None),

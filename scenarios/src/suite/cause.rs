@@ -7,8 +7,8 @@
 
 use super::trial::{Bench, Held, TestEnd, Trial};
 use crate::shrink::stalls::{Lists, fewest_picks};
-use sim::fault::Inject;
 use sim::fault::stalls::Pick;
+use sim::fault::{Inject, Stall};
 use sim::plan::Plan;
 use sim::suite::{SeedKind, Step};
 use std::cmp::Reverse;
@@ -18,6 +18,8 @@ use std::time::Instant;
 
 /// The most runs for one failure.
 const RUNS_MAX: usize = 70;
+/// So many of them are kept from the removal of brief stalls, to try one long stall in their place.
+const RUNS_KEPT: usize = 20;
 /// Only this many stalls are shortened one by one. A failure that needs more, and for long, comes from the time that they take.
 const FEW: usize = 3;
 const SLOW_NS: u64 = 5_000_000;
@@ -32,6 +34,11 @@ const PROOFS: usize = 3;
 /// A pause up to this length only changes the order of threads.
 const NO_PAUSE_NS: u64 = 50_000;
 const SHORTEST_NS: u64 = 1000;
+/// A stall up to this length may only have waited for a runtime to switch threads, as Go's does after 10 to 20 ms.
+const TIME_SLICE_NS: u64 = 25_000_000;
+/// The most other seeds on which a race is then looked for, and the part of the time for that.
+const RACE_SEEDS: u64 = 48;
+const RACE_PART: u32 = 6;
 
 /// The kinds of flaky tests, which need different fixes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,7 +64,7 @@ pub struct Cause {
     pub kind: Kind,
     /// The failing run of a seed.
     pub seen: Arc<Trial>,
-    /// That run with only the stalls or pauses that the failure needs.
+    /// A run with only the stalls or pauses that the failure needs. It is that one, unless another seed has shown a race.
     pub smallest: Arc<Trial>,
     /// If it is a race that the test loses without any stall: the stalls that let it pass.
     pub cures: Vec<Held>,
@@ -75,8 +82,10 @@ struct Search<'a> {
     plan: Plan,
     wants_pass: bool,
     /// By list, the runs of that plan.
-    tried: BTreeMap<String, Option<Arc<Trial>>>,
+    tried: BTreeMap<String, Arc<Trial>>,
     runs: usize,
+    /// The runs that are kept for a later step.
+    kept: usize,
     is_spent: bool,
 }
 
@@ -93,11 +102,16 @@ fn brief(picks: &[Pick]) -> Vec<Pick> {
     picks.iter().map(|pick| lasting(pick, pick.length_ns.min(MOMENT_NS))).collect()
 }
 
-impl Search<'_> {
+impl<'a> Search<'a> {
+    fn new(bench: Bench<'a>, seen: &'a Arc<Trial>, name: &'a str, until: Instant) -> Self {
+        let (plan, tried) = (seen.plan.clone(), BTreeMap::new());
+        Self { bench, seen, name, until, plan, wants_pass: false, tried, runs: 0, kept: 0, is_spent: false }
+    }
+
     /// Runs `plan` with the stalls `only`, or with those that it draws if that is empty.
     fn run(&mut self, mut plan: Plan, only: &str) -> Option<Arc<Trial>> {
         self.is_spent |= self.runs >= RUNS_MAX || Instant::now() >= self.until;
-        (!self.is_spent).then_some(())?;
+        (!self.is_spent && self.runs + self.kept < RUNS_MAX).then_some(())?;
         self.runs += 1;
         for fault in &mut plan.faults {
             if let Inject::Stall(stall) = &mut fault.inject {
@@ -110,11 +124,11 @@ impl Search<'_> {
     fn trial(&mut self, picks: &[Pick]) -> Option<Arc<Trial>> {
         let only = Pick::text(picks);
         if let Some(known) = self.tried.get(&only) {
-            return known.clone();
+            return Some(known.clone());
         }
-        let trial = self.run(self.plan.clone(), &only);
+        let trial = self.run(self.plan.clone(), &only)?;
         self.tried.insert(only, trial.clone());
-        trial
+        Some(trial)
     }
 
     fn passes(&self, trial: &Trial) -> bool {
@@ -133,7 +147,7 @@ impl Search<'_> {
     }
 
     /// The stalls of `trial` during the test, and those up to its end.
-    fn spans<'a>(&self, trial: &'a Trial) -> Option<[Vec<&'a Held>; 2]> {
+    fn spans<'b>(&self, trial: &'b Trial) -> Option<[Vec<&'b Held>; 2]> {
         let span_ns = &trial.tests.get(self.name)?.span_ns;
         let since =
             |from_ns| trial.held.iter().filter(move |held| (from_ns..=span_ns.end).contains(&held.at_ns));
@@ -159,15 +173,28 @@ impl Search<'_> {
         })
     }
 
+    /// As few of these brief stalls as fail, or one long stall if only the time that they add up to matters.
+    fn fewest_brief(&mut self, all: Vec<Pick>) -> Option<Vec<Pick>> {
+        self.kept = RUNS_KEPT;
+        let picks = fewest_picks(self, all, false);
+        self.kept = 0;
+        let share_ns = (MOMENT_NS / picks.len().max(1) as u64).next_multiple_of(SHORTEST_NS);
+        let shared = Vec::from_iter(picks.iter().map(|pick| lasting(pick, pick.length_ns.min(share_ns))));
+        if self.wanted(&shared).is_some() {
+            return Some(shared);
+        }
+        let trial = self.wanted(&picks)?;
+        let [_, held] = self.spans(&trial)?;
+        Some(self.single(&held, delay_ns(&trial.held)).unwrap_or(picks))
+    }
+
     /// As few of the seed's stalls as fail. A race comes before a slow machine, and one long stall says more than many.
     fn fewest(&mut self, are_pauses: bool) -> Option<Vec<Pick>> {
         let [during, since_start] = self.spans(self.seen)?;
         if !are_pauses {
             let short = brief(&picks_of(during.iter().copied()));
             if self.wanted(&short).is_some() {
-                return Some(
-                    self.single(&during, MOMENT_NS).unwrap_or_else(|| fewest_picks(self, short, false)),
-                );
+                return self.single(&during, MOMENT_NS).or_else(|| self.fewest_brief(short));
             } else if let Some(single) = self.one_long(&during) {
                 return Some(single);
             }
@@ -186,7 +213,7 @@ impl Search<'_> {
         if let Some(plain) = self.wanted(&[]) {
             return Some(plain);
         }
-        let are_pauses = self.seen.kind() == SeedKind::Pauses;
+        let are_pauses = self.seen.kind_for(self.name) == SeedKind::Pauses;
         let mut picks = self.fewest(are_pauses)?;
         for index in (0..picks.len()).rev().take(if picks.len() <= FEW { FEW } else { 0 }) {
             self.shorten(&mut picks, index, if are_pauses { NO_PAUSE_NS } else { MOMENT_NS });
@@ -195,6 +222,23 @@ impl Search<'_> {
             self.delay(&mut picks[0]);
         }
         self.wanted(&picks)
+    }
+
+    /// A run of another seed in which the test fails alike, although no stall is longer than a moment.
+    fn brief_elsewhere(&mut self) -> Option<Arc<Trial>> {
+        (1..=RACE_SEEDS).find_map(|step| {
+            let mut plan = self.seen.plan.clone();
+            plan.seed = plan.seed.wrapping_add(step);
+            for fault in &mut plan.faults {
+                if let Inject::Stall(stall) = &mut fault.inject {
+                    stall.longest_ns = stall.longest_ns.min(Stall::on(Vec::new()).longest_ns);
+                }
+            }
+            let trial = self.run(plan.clone(), "").filter(|trial| self.fails_alike(trial))?;
+            let [during, _] = self.spans(&trial)?;
+            let short = self.run(plan, &Pick::text(&brief(&picks_of(during))))?;
+            self.fails_alike(&short).then_some(trial)
+        })
     }
 
     /// The stalls that let a test pass which fails without any. They tell the order of threads from random numbers.
@@ -273,15 +317,13 @@ impl Cause {
             let (smallest, cures) = (seen.clone(), Vec::new());
             return Some(Self { kind, seen: seen.clone(), smallest, cures, is_rough: false });
         }
-        let (plan, tried) = (seen.plan.clone(), BTreeMap::new());
-        let mut search =
-            Search { bench, seen, name, until, plan, wants_pass: false, tried, runs: 0, is_spent: false };
+        let mut search = Search::new(bench, seen, name, until);
         let smallest = search.smallest()?;
         let (count, delay_ns) = (smallest.held.len(), delay_ns(&smallest.held));
-        let is_plain = count == 0 && seen.kind() == SeedKind::Stalls;
+        let is_plain = count == 0 && seen.kind_for(name) == SeedKind::Stalls;
         let cures = is_plain.then(|| search.cures()).flatten().unwrap_or_default();
         let is_brief = smallest.held.iter().all(|held| held.lasted_ns <= MOMENT_NS);
-        let kind = match seen.kind() {
+        let kind = match seen.kind_for(name) {
             _ if count == 0 && cures.is_empty() => Kind::Chance,
             SeedKind::Pauses if delay_ns <= NO_PAUSE_NS => Kind::Chance,
             SeedKind::Pauses => Kind::SlowMachine,
@@ -290,8 +332,17 @@ impl Cause {
             _ if count > FEW && delay_ns >= SLOW_NS || count <= FEW && !is_brief => Kind::SlowMachine,
             _ => Kind::Race,
         };
-        let is_rough = search.is_spent || kind == Kind::Race;
-        Some(Self { kind, seen: seen.clone(), smallest, cures, is_rough })
+        Some(Self { kind, seen: seen.clone(), smallest, cures, is_rough: search.is_spent })
+    }
+
+    /// A race in place of this slow machine, if its stalls are so short that they may only suit its seed, and another seed shows one.
+    fn race_elsewhere(&self, bench: Bench<'_>, name: &str, until: Instant) -> Option<Self> {
+        let is_short = |held: &Held| held.lasted_ns <= TIME_SLICE_NS && !held.is_pause();
+        (self.kind == Kind::SlowMachine && self.smallest.held.iter().all(is_short)).then_some(())?;
+        let sooner = Instant::now() + until.saturating_duration_since(Instant::now()) / RACE_PART;
+        let other = Search::new(bench, &self.seen, name, sooner).brief_elsewhere()?;
+        let race = Self::of(bench, &other, name, until).filter(|cause| cause.kind == Kind::Race)?;
+        Some(Self { seen: self.seen.clone(), ..race })
     }
 
     /// The mildest cause among the failures of the test `name`, which `failure` has by the kind of their seed.
@@ -309,6 +360,9 @@ impl Cause {
             Some(cause) if !cause.cures.is_empty() => Some(cause),
             _ if failure(SeedKind::Plain).is_some() => of(SeedKind::Plain),
             Some(cause) if cause.kind != Kind::SlowMachine => Some(cause),
+            Some(cause) if failure(SeedKind::Pauses).is_none() => {
+                cause.race_elsewhere(bench, name, until).or(Some(cause))
+            }
             of_stalls => [of_stalls, of(SeedKind::Pauses)]
                 .into_iter()
                 .flatten()

@@ -1,13 +1,13 @@
 //! Decides which tests run on which seeds.
 //!
-//! A test that has failed then runs alone on as many seeds again, 60 at most. So do up to 100 tests that the last call with the
+//! A test that has failed then runs alone on as many seeds again, 60 at most, and on 12 at least if it has never passed. So do up to 100 tests that the last call with the
 //! same command and folder of runs didn't have. With `--seeds 1`, no further run follows. With `--time-limit`, the last third
 //! of the time is left for those runs once a test has failed.
 #![expect(clippy::disallowed_types, reason = "the search has a time limit")]
 
 use super::cause::Cause;
 use super::trial::{Bench, ROLE, Trial};
-use super::verdict::{Status, Test};
+use super::verdict::{BROKEN_SEEDS, Status, Test};
 use crate::error::ScenarioError;
 use crate::planner;
 use crate::scenario::Scenario;
@@ -18,7 +18,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
-/// After this many seeds, a broken test that ends its program is left out.
+/// After this many seeds, a test that always ends its program is left out.
 const FIRST_SEEDS: u64 = 6;
 /// How often the program of one seed starts again, without the tests that have ended it.
 const RESTARTS_MAX: usize = 8;
@@ -229,7 +229,7 @@ impl Search<'_> {
             let broken = self.results[suite]
                 .tests
                 .iter()
-                .filter(|(name, test)| test.status() == Status::Broken && is_fatal(name, test));
+                .filter(|(name, test)| test.always_fails() && is_fatal(name, test));
             left_out.extend(broken.map(|(name, _)| name.clone()));
         }
         let (only, skipped) = (only.unwrap_or_else(|| chosen.clone()), [&skipped[..], &left_out].concat());
@@ -302,9 +302,10 @@ impl Search<'_> {
         let is_alone = examined.tests.len() == 1 || test.is_outside;
         let only = (!is_alone).then(|| vec![name.to_owned()]);
         let rounds = match test.status() {
-            Status::Failed if is_alone => examined.seeds..FIRST_SEEDS,
+            Status::Failed if is_alone => examined.seeds..BROKEN_SEEDS,
             _ if is_alone => return Ok(()),
             Status::Broken => 0..1,
+            Status::Failed => 0..count.max(BROKEN_SEEDS),
             _ => 0..count.max(FIRST_SEEDS),
         };
         let end = rounds.end;
@@ -338,7 +339,7 @@ impl Search<'_> {
                 .into_iter()
                 .chain([Instant::now() + CAUSE_TIME])
                 .min()?;
-            let cause = (explains && test.status() != Status::Broken)
+            let cause = (explains && !test.always_fails())
                 .then(|| Cause::mildest(*bench, |kind| test.failure_with(kind), name, until))
                 .flatten();
             let smallest = cause.as_ref().map(|cause| &cause.smallest).or(test.failure())?.clone();

@@ -42,6 +42,13 @@ pub struct Held {
     pub stack: String,
 }
 
+impl Held {
+    /// Whether all threads were held.
+    pub fn is_pause(&self) -> bool {
+        self.moment == linux::suites::PAUSED
+    }
+}
+
 /// How a test ended in one run.
 #[derive(Clone, Debug)]
 pub struct TestEnd {
@@ -175,6 +182,13 @@ impl Trial {
         });
         stall
             .map_or(SeedKind::Plain, |stall| if stall.together { SeedKind::Pauses } else { SeedKind::Stalls })
+    }
+
+    /// What it did to the test `name`. A test with one thread may get pauses in place of stalls.
+    pub fn kind_for(&self, name: &str) -> SeedKind {
+        let span_ns = self.tests.get(name).map_or(0..0, |end| end.span_ns.clone());
+        let mut during = self.held.iter().filter(|held| span_ns.contains(&held.at_ns)).peekable();
+        if during.peek().is_some() && during.all(Held::is_pause) { SeedKind::Pauses } else { self.kind() }
     }
 
     /// The names in the role's `key`, such as [`TESTS`](sim::suite::TESTS).

@@ -7,8 +7,10 @@ use sim::suite::{SeedKind, TESTS};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// A test that has failed fewer runs, and passed none, may still be flaky.
-const BROKEN_RUNS: u64 = 3;
+/// A test that has failed on fewer seeds, and passed on none, may still be flaky. So many in a row have each kind of seed.
+pub(super) const BROKEN_SEEDS: u64 = 12;
+/// Fewer failures among the others, and none alone, may be chance.
+const AMONG_RUNS: u64 = 3;
 
 /// How often a test has failed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -28,9 +30,9 @@ pub enum Status {
     Passed,
     /// It failed some runs, and passed others.
     Flaky,
-    /// It failed each run, but these were too few to call it broken, or none was plain.
+    /// It failed each run, or each among the others, but these were too few to call it broken, or none was plain.
     Failed,
-    /// It always fails.
+    /// It fails on every seed.
     Broken,
 }
 
@@ -74,7 +76,7 @@ impl Test {
         if self.rates.is_empty() {
             self.length_ns = end.span_ns.end - end.span_ns.start;
         }
-        let key = (trial.names(TESTS) == [name], trial.kind());
+        let key = (trial.names(TESTS) == [name], trial.kind_for(name));
         let rate = self.rates.entry(key).or_default();
         rate.runs += 1;
         if end.step.is_failure() {
@@ -111,20 +113,24 @@ impl Test {
 
     /// Its verdict. One that always fails among the others is broken, even if it passes alone.
     pub fn status(&self) -> Status {
-        let is_broken = |alone: Option<bool>| {
-            let counts = |is_alone| alone.is_none_or(|alone| alone == is_alone);
-            let (all, plain) =
-                (self.rate(|is, _| counts(is)), self.rate(|is, kind| counts(is) && kind == SeedKind::Plain));
-            let passes_alone = alone.is_none() || self.rate(|is_alone, _| is_alone).failed == 0;
-            all.failed == all.runs && all.runs >= BROKEN_RUNS && plain.runs > 0 && passes_alone
-        };
+        let among = self.rate(|is_alone, _| !is_alone);
+        let needs_others = among.failed == among.runs
+            && among.runs >= AMONG_RUNS
+            && self.rate(|is_alone, _| is_alone).failed == 0;
+        let is_proved =
+            self.seeds.len() as u64 >= BROKEN_SEEDS && self.failure_with(SeedKind::Plain).is_some();
         match self.rate(|_, _| true) {
             Rate { runs: 0, .. } => Status::Skipped,
             Rate { failed: 0, .. } => Status::Passed,
-            _ if is_broken(None) || is_broken(Some(false)) => Status::Broken,
-            Rate { failed, runs } if failed == runs => Status::Failed,
-            _ => Status::Flaky,
+            Rate { failed, runs } if failed < runs && !needs_others => Status::Flaky,
+            _ if is_proved => Status::Broken,
+            _ => Status::Failed,
         }
+    }
+
+    /// Whether it has failed each run, also a plain one. No delay is then to blame.
+    pub fn always_fails(&self) -> bool {
+        self.status() > Status::Flaky && self.failure_with(SeedKind::Plain).is_some()
     }
 
     /// Its mildest failing run of this `kind`, alone if it fails alone.

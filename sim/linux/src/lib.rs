@@ -111,6 +111,8 @@ pub struct Program {
     pub is_idle: bool,
     /// Whether it gets the variables of Antithesis's SDKs even if nothing shows that it reads them.
     pub is_in_harness: bool,
+    /// Whether it runs a project's own tests, whose verdicts may depend on microseconds.
+    pub is_suite: bool,
     /// Whether it says when each of its tests [begins](suites::begin_test). Its threads stall only from then on.
     pub reports_tests: bool,
     /// Whether it is kept from seeing where the host has its programs, and how long the host's `PATH` is.

@@ -110,6 +110,7 @@ async fn live(
     let host = Rc::new(Host::new(names, me, say, disk, &program)?);
     host.stalls.has_probes.set(has_probes);
     host.stalls.runs_once.set(program.runs_once);
+    host.stalls.is_suite.set(program.is_suite);
     host.stalls.reports_tests.set(program.reports_tests);
     let running = Running(host.clone());
     inspect::note(&host, &program);

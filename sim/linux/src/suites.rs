@@ -6,6 +6,9 @@ pub use crate::machine::suites::{
 
 use sim::fault::stalls::Frame;
 
+/// The moment of a stall that is a pause of the whole program.
+pub const PAUSED: &str = "together with all other threads";
+
 /// A thread or goroutine that waits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Waiter {

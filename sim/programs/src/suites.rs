@@ -118,7 +118,7 @@ impl Suite {
 
     /// Gives `program` the hook of its runner.
     pub(crate) fn furnish(&self, program: &mut Program) {
-        program.reports_tests = self.runner != Runner::ExitCode;
+        (program.is_suite, program.reports_tests) = (true, self.runner != Runner::ExitCode);
         let mut add = |name: &str, separator: &str, ours: &str| {
             let value = program.environment.entry(name.to_owned()).or_default();
             value.extend([if value.is_empty() { "" } else { separator }, ours]);

@@ -46,9 +46,23 @@ pub unsafe fn read() -> u64 {
         let grown_ns = (u64::from(site.rounds.saturating_sub(ROUNDS_FREE)) * GROWTH_NS).min(GROWN_NS_MAX);
         reads.laps += 1;
         reads.owed_ns += grown_ns.max(if reads.laps > LAPS_FREE { (*page()).lap_ns } else { 0 });
-        let jitter = &mut (*page()).jitter;
-        *jitter = jitter.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        ROUND_NS + (*jitter >> 40) % JITTER_NS
+        ROUND_NS + draw() % JITTER_NS
+    }
+}
+
+unsafe fn draw() -> u64 {
+    let jitter = unsafe { &mut (*page()).jitter };
+    *jitter = jitter.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+    *jitter >> 40
+}
+
+/// The time of a read that would take `read_ns`, if the page has a least time for reads. Some reads stay quick, but never two in a
+/// row. Otherwise a timer of a microsecond is always due at once, and its goroutine keeps all others from their core.
+pub unsafe fn lengthened(read_ns: u64) -> u64 {
+    unsafe {
+        let (least_ns, was_quick) = ((*page()).clock_read_ns, &mut (*slot()).reads.was_quick);
+        *was_quick = u64::from(least_ns > 0 && *was_quick == 0 && draw() & 1 == 0);
+        if *was_quick == 1 { READ_NS } else { read_ns.max(least_ns) }
     }
 }
 

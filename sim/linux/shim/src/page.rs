@@ -153,6 +153,8 @@ pub struct Reads {
     pub next: u32,
     /// The index of the place of its last read.
     pub last: u32,
+    /// 1 if its last read has taken less than [`Page::clock_read_ns`].
+    pub was_quick: u64,
     /// Time that its loop has taken, and that the world doesn't know of yet.
     pub owed_ns: u64,
     /// Number of reads in a loop, at all places, since it last did anything but compute.
@@ -333,7 +335,7 @@ pub struct Page {
     pub ahead_ns: u64,
     /// The least time that a read of the wall clock takes.
     pub wall_read_ns: u64,
-    /// The same for the other clocks.
+    /// The same for most reads of the other clocks.
     pub clock_read_ns: u64,
     /// The state of the random numbers for the clock's jitter.
     pub jitter: u64,

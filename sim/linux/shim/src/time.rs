@@ -20,8 +20,10 @@ unsafe fn now_ns(clock: u64) -> u64 {
     unsafe {
         let own = &mut *own();
         own.looks += 1;
-        let least_ns = if clock == CLOCK_REALTIME { (*page()).wall_read_ns } else { (*page()).clock_read_ns };
-        let read_ns = loops::read().max(least_ns);
+        let read_ns = match loops::read() {
+            read_ns if clock == CLOCK_REALTIME => read_ns.max((*page()).wall_read_ns),
+            read_ns => loops::lengthened(read_ns),
+        };
         if own.looks >= LOOKS || (*slot()).reads.owed_ns >= OWED_NS_MAX {
             ask(notice::LOOKED, [0, core::mem::take(&mut (*slot()).reads.owed_ns), 0, 0, 0, 0]);
         } else {

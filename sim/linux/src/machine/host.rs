@@ -45,7 +45,7 @@ pub(crate) struct Host {
     pub(crate) spins: RefCell<spin::Known>,
     /// How much longer a thread computes before it is checked for a loop, after checks that found none.
     pub(crate) spin_delay: Cell<std::time::Duration>,
-    /// The CPU time of threads that were stopped in a loop.
+    /// The CPU time of threads that were proved to spin.
     pub(crate) looped_ns: Cell<u64>,
     /// Number of turns for which loops are still looked for early.
     pub(crate) wary_turns: Cell<u32>,
@@ -75,6 +75,8 @@ pub(crate) struct Host {
     /// Whether a file that is being executed may have lost its mode bits for that.
     pub(crate) has_hidden_program: Cell<bool>,
     pub(crate) timer_slack: std::time::Duration,
+    /// In a suite, the random number from which follows how late the timeouts of each thread are.
+    pub(crate) lateness: Option<u64>,
     /// The files to which Antithesis's SDKs write.
     pub(crate) sdk_files: Vec<String>,
     pub(crate) figures: super::process::usage::Figures,
@@ -138,6 +140,7 @@ impl Host {
             has_dns: Cell::new(false),
             has_hidden_program: Cell::new(false),
             timer_slack: program.timer_slack,
+            lateness: program.is_suite.then(|| sim::node::stream("lateness").next_u64()),
             sdk_files: super::sdk::files(program),
             udp_ports: Ports::default(),
             ipc: Ipc::default(),

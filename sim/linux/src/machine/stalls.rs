@@ -27,6 +27,7 @@ mod style;
 mod traps;
 mod unwind;
 
+pub(super) use choice::mix;
 pub(super) use probes::add_probes;
 
 use super::errno::Answer;
@@ -58,6 +59,7 @@ pub(crate) struct OfHost {
     /// Whether its programs got the probes.
     pub(crate) has_probes: Cell<bool>,
     pub(crate) runs_once: Cell<bool>,
+    pub(crate) is_suite: Cell<bool>,
     pub(crate) reports_tests: Cell<bool>,
     /// A hash of the name of the test that began last.
     test: Cell<Option<u32>>,
@@ -89,6 +91,8 @@ pub(crate) struct OfThread {
     next: Cell<Option<Stall>>,
     /// The trap at which it has just stalled. That may be back before the thread has executed its instruction.
     trap: Cell<u64>,
+    /// The memory of its process, once a trap of this turn has needed that.
+    memory: Cell<Option<Rc<std::fs::File>>>,
     /// Until then it sleeps, unless it is woken.
     sleeps_until_ns: Cell<u64>,
     calling: executed::Calling,
@@ -105,7 +109,7 @@ fn now_ns() -> u64 {
 }
 
 fn hash(words: impl IntoIterator<Item = u64>) -> u32 {
-    (choice::mix(digest(words)) >> 32) as u32
+    (mix(digest(words)) >> 32) as u32
 }
 
 fn hash_text(text: &str) -> u32 {
@@ -150,9 +154,7 @@ impl Host {
             page.sites.has_calls = 0;
             page.sites.skips.fill(0);
         });
-        self.stalls
-            .chooser
-            .replace(active.map(|active| Chooser::of(active, self.name(), self.stalls.runs_once.get())));
+        self.stalls.chooser.replace(active.map(|active| Chooser::of(active, self.name(), &self.stalls)));
         self.chooser()
     }
 
@@ -188,6 +190,11 @@ impl Thread {
             self.set_stall_traps(&chooser);
             self.set_probes(&chooser);
         }
+    }
+
+    /// Its turn is over. Its process may run another program in the next one, or be a copy.
+    pub(crate) fn leave_sites(&self) {
+        self.stalls.memory.take();
     }
 
     /// Whether it has only stopped to show a site. It finds the answer in the page.

@@ -13,7 +13,7 @@ use sim::fault::stalls::Frame;
 use std::rc::Rc;
 use std::time::Duration;
 
-/// The least time that a suite's read of a monotonic clock takes. It stands for the code between two reads: otherwise a timer of
+/// The least time that most reads of a monotonic clock take in a suite. It stands for the code between two reads: otherwise a timer of
 /// a microsecond is never due at once, and Go sleeps a millisecond for it.
 pub(super) const CLOCK_READ_NS: u64 = 1000;
 

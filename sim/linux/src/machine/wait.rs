@@ -1,7 +1,8 @@
 //! Waiting threads. Every change on a host wakes all of them, and each checks its own condition.
 
 use super::errno::{Answer, INTERRUPTED};
-use super::process::thread::Thread;
+use super::process::thread::{Thread, digest};
+use super::stalls::mix;
 use std::cell::RefCell;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -50,7 +51,15 @@ impl Wake for Changes {
 impl Thread {
     /// A time span from the program's present, which is a little ahead of the node's.
     pub(crate) fn on_node(&self, span: Duration) -> Duration {
-        span + Duration::from_nanos(self.process.host.ahead_ns())
+        span.saturating_add(Duration::from_nanos(self.process.host.ahead_ns()))
+    }
+
+    /// Linux ends a timed wait up to its timer slack late, so two timeouts at the same time come in either order. In a suite, each
+    /// thread is always as late, so that a run stays alike when stalls are removed.
+    fn lateness(&self) -> Duration {
+        let of_thread =
+            |key| mix(digest([key, self.number.unsigned_abs().into()])) % WAIT_MIN.as_nanos() as u64;
+        Duration::from_nanos(self.process.host.lateness.map_or(0, of_thread))
     }
 
     /// Waits until `limit`; without one, forever.
@@ -58,10 +67,12 @@ impl Thread {
         match limit {
             None => std::future::pending().await,
             Some(Limit::After(span)) => {
-                let span = if span.is_zero() { span } else { span.max(WAIT_MIN) };
+                let span =
+                    if span.is_zero() { span } else { span.saturating_add(self.lateness()).max(WAIT_MIN) };
                 sim::time::sleep(self.on_node(span)).await;
             }
             Some(Limit::Wall(time)) => {
+                let time = time.saturating_add(self.lateness());
                 while let Some(left) = time.checked_sub(sim::time::wall_now()).filter(|left| !left.is_zero())
                 {
                     sim::time::sleep(left.clamp(WAIT_MIN, STEP_CHECK)).await;

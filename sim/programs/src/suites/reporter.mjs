@@ -9,6 +9,11 @@ const begun = new Map();
 const names = new Map();
 // By file, the last lines of its standard error.
 const errors = new Map();
+// By file, what Node says of it as a whole, and by how Node refers to a test there, its full name and line.
+const remarks = new Map();
+const mentions = new Map();
+// By file, the error with which it has failed although none of its tests ran then.
+const failed = new Map();
 const isFiltered = process.execArgv.some((word) => /^--test-(name-pattern|skip-pattern|only)/.test(word));
 
 const fact = (name, step, detail = "") =>
@@ -22,21 +27,40 @@ function reason(error) {
   return (place ? `${basename(place[1])}: ` : "") + String(cause?.message ?? cause).replace(/:\n+/, ": ");
 }
 
+function lastWords(file, error) {
+  const how = error?.signal ? `was ended by ${error.signal}` : `exited with code ${error?.exitCode ?? 0}`;
+  return [`the program ${how}`, ...(errors.get(file) ?? [])].join("\n");
+}
+
 // The process of `file` has ended. If it has failed, the tests that still ran are to blame, or else the file is.
 function* endFile(file, error) {
   const open = [...begun.values()].flat().filter((name) => name.startsWith(`${file} > `));
   const innermost = open.filter((name) => !open.some((other) => other.startsWith(`${name} > `)));
-  const how = error?.signal ? `was ended by ${error.signal}` : `exited with code ${error?.exitCode ?? 0}`;
-  const detail = [`the program ${how}`, ...(errors.get(file) ?? [])].join("\n");
   for (const name of open) {
-    yield innermost.includes(name) ? fact(name, "crash", detail) : fact(name, "skip");
+    yield innermost.includes(name) ? fact(name, "crash", lastWords(file, error)) : fact(name, "skip");
   }
   if (open.length === 0 && error && error.failureType !== "subtestsFailed") {
-    yield fact(file, "fail", error.exitCode === undefined ? reason(error) : detail);
+    failed.set(file, error);
   } else if (!error && !within.has(file) && !isFiltered) {
     // A script without tests is one itself.
     yield fact(file, "pass");
   }
+}
+
+// Only a remark tells of an error that a test has caused after its end.
+function* failFile(file) {
+  const all = remarks.get(file) ?? [];
+  let isExplained = false;
+  for (const [mention, { name, line }] of mentions.get(file) ?? []) {
+    const remark = all.find((text) => text.includes(mention));
+    if (!remark) continue;
+    const error = /created the error "(.*)" and would/s.exec(remark)?.[1] ?? remark;
+    yield fact(name, "fail", `${basename(file)}:${line}: after the test's end: ${error.replace(/:\n+/, ": ").trim()}`);
+    isExplained = true;
+  }
+  const own = failed.get(file);
+  const detail = own.exitCode === undefined ? reason(own) : lastWords(file, own);
+  if (!isExplained) yield fact(file, "fail", [...all, detail].join("\n"));
 }
 
 function end(name, { skip, todo, details }) {
@@ -49,22 +73,31 @@ function end(name, { skip, todo, details }) {
 // Node holds `test:pass` and `test:fail` back until all earlier tests and files have ended. `test:complete` comes at once.
 export default async function* report(events) {
   for await (const { type, data } of events) {
-    if (!["test:dequeue", "test:complete", "test:stderr"].includes(type)) continue;
-    const file = relative(process.cwd(), (data.entryFile ?? data.file ?? data.name).replace(/^file:\/\//, ""));
+    if (!["test:dequeue", "test:complete", "test:stderr", "test:diagnostic", "test:fail"].includes(type)) continue;
+    const file = relative(process.cwd(), (data.entryFile ?? data.file ?? data.name ?? "").replace(/^file:\/\//, ""));
     if (type === "test:stderr") {
       errors.set(file, [...(errors.get(file) ?? []), data.message.trimEnd()].slice(-20));
       continue;
     }
-    if (data.nesting === 0 && resolve(data.name) === resolve(file)) {
-      if (type === "test:complete") yield* endFile(file, data.details?.error);
+    if (type === "test:diagnostic") {
+      if (data.message.startsWith("Error: ")) remarks.set(file, [...(remarks.get(file) ?? []), data.message]);
       continue;
     }
+    if (data.nesting === 0 && resolve(data.name) === resolve(file)) {
+      if (type === "test:complete") yield* endFile(file, data.details?.error);
+      // Its remarks are held back until now.
+      if (type === "test:fail" && failed.has(file)) yield* failFile(file);
+      continue;
+    }
+    if (type === "test:fail") continue;
     const key = [file, data.testId ?? [data.line, data.column, data.nesting, data.name]].join(":");
     const above = (within.get(file) ?? []).slice(0, data.nesting);
     const name = `${names.get(`${file}:${data.parentId}`) ?? [file, ...above].join(" > ")} > ${data.name}`;
     if (type === "test:dequeue") {
       within.set(file, [...above, data.name]);
       names.set(key, name);
+      const mention = `"${data.name}" at ${relative(process.cwd(), data.file ?? file)}:${data.line}:${data.column}`;
+      mentions.set(file, (mentions.get(file) ?? new Map()).set(mention, { name, line: data.line }));
       begun.set(key, [...(begun.get(key) ?? []), name]);
       yield fact(name, "begin");
     } else if (begun.get(key)?.length || !names.has(key)) {

@@ -9,7 +9,6 @@ use scenarios::suite::{Cause, Held, Kind, ROLE, TestEnd, Trial};
 use serde_json::{Value, json};
 use sim::duration_text::readable;
 use sim::fault::stalls::Frame;
-use sim::suite::SeedKind;
 use sim::text::counted;
 
 /// The most frames of a stack, stalls of a cause, and groups of waiting threads that are shown.
@@ -83,8 +82,7 @@ fn shown(cause: &Cause) -> &[Held] {
 /// The kind of flake that the test `name` is, how long a delay it needs, and where.
 pub(super) fn lines(project: &Project, cause: &Cause, name: &str) -> Vec<String> {
     let (held, delay) = (shown(cause), readable(cause.delay_ns()));
-    let delay = if cause.is_rough { format!("{delay} or less") } else { delay };
-    let is_paused = cause.seen.kind() == SeedKind::Pauses;
+    let is_paused = held.iter().all(Held::is_pause);
     let into = |held: &Held| match cause
         .smallest
         .tests
@@ -117,21 +115,23 @@ pub(super) fn lines(project: &Project, cause: &Cause, name: &str) -> Vec<String>
             "a slow machine. It fails if one thread is held for {delay}, while time passes for the others."
         ),
         (Kind::SlowMachine, _) => {
-            return vec![format!(
-                "cause: a slow machine. It fails if threads are held {} times, for {delay} in all.",
-                held.len()
-            )];
+            format!("a slow machine. It fails if threads are held {} times, for {delay} in all.", held.len())
         }
         (Kind::Race, _) if !cause.cures.is_empty() => {
             "a race. It fails without any delay, and passes if a thread that comes too early is held."
                 .to_owned()
         }
-        (Kind::Race, [_]) => format!("a race. It fails if one thread is held for {delay}."),
+        (Kind::Race, [_]) => "a race. It fails if one thread is held for a moment.".to_owned(),
         (Kind::Race, _) => {
-            format!("a race. It fails if threads are held {} times, for {delay} in all.", held.len())
+            format!("a race. It fails if threads are held {} times, each for a moment.", held.len())
         }
     };
-    let mut lines = vec![format!("cause: {sentence}")];
+    let is_rough = cause.is_rough && cause.kind == Kind::SlowMachine;
+    let more = if is_rough { " The search ended before it had tried shorter delays." } else { "" };
+    let mut lines = vec![format!("cause: {sentence}{more}")];
+    if cause.kind == Kind::SlowMachine && !is_paused && held.len() > STALLS_MAX {
+        return lines;
+    }
     for one in &held[held.len().saturating_sub(STALLS_MAX)..] {
         let frames = frames_of(project, cause, one);
         if !is_paused {

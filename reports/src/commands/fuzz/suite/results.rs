@@ -19,6 +19,8 @@ const OUTPUT_LINES: usize = 200;
 /// The most other failures of a test, and seeds, that are named.
 const OTHERS_MAX: usize = 3;
 const SEEDS_MAX: usize = 10;
+const ONLY_INSIDE: &str = "A broken test has failed on every seed. If it passes without hogwash, it may need the internet, \
+    a server of the host, or computing that takes time; `--skip NAME` leaves it out.";
 const KINDS: [(SeedKind, &str); 3] =
     [(SeedKind::Plain, "plain"), (SeedKind::Pauses, "with pauses"), (SeedKind::Stalls, "with stalls")];
 
@@ -116,7 +118,7 @@ impl<'a> Results<'a> {
             .map(|(of_kind, words)| format!("{} {words}", rate(of_kind)));
         let alone = match row.test.rate(|is_alone, _| is_alone) {
             Rate { runs: 0, .. } => String::new(),
-            Rate { failed: 0, runs } if row.status == Status::Broken => {
+            Rate { failed: 0, runs } if row.status > Status::Flaky => {
                 format!("; alone it passes {}, so another test may be to blame", counted(runs, "run"))
             }
             alone => format!("; alone, {}", rate(alone)),
@@ -236,6 +238,7 @@ impl<'a> Results<'a> {
         lines.extend(
             names(&|row| row.test.is_new).map(|names| format!("new, and so run on further seeds: {names}")),
         );
+        lines.extend((self.count(Status::Broken) > 0).then(|| ONLY_INSIDE.to_owned()));
         if !has_run || self.count(Status::Broken) + self.count(Status::Failed) > 0 {
             lines.extend(withheld(&self.suites.project).lines().skip(1).map(str::to_owned));
         }

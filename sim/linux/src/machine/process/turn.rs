@@ -49,6 +49,7 @@ impl Thread {
         });
         let ahead_ns = self.give_turn();
         let came_back = self.await_stop(watch.first(), |computed| watch.check(computed));
+        self.leave_sites();
         self.works(host.ahead_ns() - ahead_ns);
         self.process.take_streams(self);
         if let Some(refusal) = self.host_shortage() {
@@ -140,7 +141,9 @@ impl Thread {
 
     /// Waits until the thread stops. False if the process has ended.
     pub(crate) fn await_turn(&self) -> bool {
-        self.await_stop(LOOK, |_| false)
+        let has_stopped = self.await_stop(LOOK, |_| false);
+        self.leave_sites();
+        has_stopped
     }
 
     /// Waits until the thread stops. After `first` and then now and then, it calls `check` with the CPU time since the start of

@@ -3,7 +3,7 @@
 //! Each draw is a hash of the fault's key, a site and a visit. So a plan that lists its stalls has the same samples.
 
 use super::style::Style;
-use super::{hash_text, now_ns};
+use super::{OfHost, hash_text, now_ns};
 use sim::fault::Stall;
 use sim::fault::stalls::{Active, Pick};
 use std::cell::{Cell, RefCell};
@@ -16,8 +16,9 @@ const BURST: u64 = 12;
 /// A server's run may take twice its CPU time. A program that runs once is mostly a short test, which is run for its stalls.
 const OF_SERVER: Prices = Prices { first_samples: 1500, sample_turns: 20, stall_turns: 160 };
 const OF_TEST: Prices = Prices { first_samples: 12_000, sample_turns: 4, stall_turns: 0 };
-/// Each test of a suite begins with this many samples.
-const OF_SUITE: Prices = Prices { first_samples: 1500, sample_turns: 4, stall_turns: 0 };
+/// Each test of a suite begins with this many samples. Python and the JVM take longer to start, and so can afford more.
+const OF_SUITE: Prices = Prices { first_samples: 500, sample_turns: 4, stall_turns: 0 };
+const OF_INTERPRETED: Prices = Prices { first_samples: 1500, ..OF_SUITE };
 /// Replaces [`Style::eager`] when only a third of the samples are left, which are kept for code that runs later.
 const EAGER: u32 = 8;
 /// Within this many samples without a stall, any site will do.
@@ -82,6 +83,8 @@ pub(super) struct Chooser {
     pub(super) active: Arc<Active>,
     key: u64,
     style: Style,
+    /// The longest of its stalls, apart from the [`Long`] one.
+    usual_ns: u64,
     prices: Cell<Prices>,
     /// A hash of the test that runs, which tells its sites from those of other tests; 0 outside a suite.
     pub(super) test: Cell<u32>,
@@ -154,7 +157,7 @@ thread_local! {
 }
 
 /// SplitMix64's finalizer.
-pub(super) fn mix(word: u64) -> u64 {
+pub(in crate::machine) fn mix(word: u64) -> u64 {
     let word = (word ^ word >> 30).wrapping_mul(0xBF58_476D_1CE4_E5B9);
     let word = (word ^ word >> 27).wrapping_mul(0x94D0_49BB_1331_11EB);
     word ^ word >> 31
@@ -166,7 +169,7 @@ pub(super) fn idle_skips(visit: u32) -> u32 {
 }
 
 impl Chooser {
-    pub(super) fn of(active: Arc<Active>, node: &str, runs_once: bool) -> Rc<Self> {
+    pub(super) fn of(active: Arc<Active>, node: &str, host: &OfHost) -> Rc<Self> {
         let key = mix(active.key ^ u64::from(hash_text(node)));
         let new = || {
             let own = |picks: Vec<Pick>| {
@@ -175,9 +178,11 @@ impl Chooser {
             };
             let only = Pick::list(&active.stall.only).map(own);
             let left_ns = (active.length_ns as f64 * active.stall.share) as u64;
-            let prices = if runs_once { OF_TEST } else { OF_SERVER };
+            let prices = if host.runs_once.get() { OF_TEST } else { OF_SERVER };
+            let most_ns = if host.is_suite.get() { Stall::on(Vec::new()).longest_ns } else { u64::MAX };
             Rc::new(Self {
                 key,
+                usual_ns: active.stall.longest_ns.min(most_ns),
                 style: Style::of(active.key),
                 only,
                 visits: RefCell::default(),
@@ -206,8 +211,7 @@ impl Chooser {
     /// Forgets what earlier tests have visited and used up.
     pub(super) fn begin_test(&self, test: u32) {
         self.test.set(test);
-        self.prices.set(OF_SUITE);
-        self.turns.set(OF_SUITE.first_turns(&self.active));
+        self.set_prices(OF_SUITE);
         self.weights.take();
         self.streaks.take();
         self.long.take();
@@ -216,6 +220,16 @@ impl Chooser {
         if is_free {
             budget.held_until_ns = 0;
         }
+    }
+
+    /// The test that has just begun runs in Python or the JVM.
+    pub(super) fn note_interpreter(&self) {
+        self.set_prices(OF_INTERPRETED);
+    }
+
+    fn set_prices(&self, prices: Prices) {
+        self.prices.set(prices);
+        self.turns.set(prices.first_turns(&self.active));
     }
 
     fn draw(&self, purpose: u64, site: u32, visit: u32) -> u64 {
@@ -299,7 +313,7 @@ impl Chooser {
             return (visit, None);
         };
         self.release();
-        if length_ns > self.usual_ns() {
+        if length_ns > self.usual_ns {
             self.long.update(|long| Long { until_ns: Some(now_ns().saturating_add(length_ns)), ..long });
         }
         self.spins.set(0);
@@ -312,10 +326,9 @@ impl Chooser {
         (visit, Some(Chosen { fault: self.active.fault, site, visit, length_ns }))
     }
 
-    /// The longest of its stalls, apart from the [`Long`] one.
-    fn usual_ns(&self) -> u64 {
-        let longest_ns = self.active.stall.longest_ns;
-        if self.test.get() == 0 { longest_ns } else { longest_ns.min(Stall::on(Vec::new()).longest_ns) }
+    /// Whether each test may get a [`Long`] stall.
+    pub(super) fn has_long(&self) -> bool {
+        self.active.stall.longest_ns > self.usual_ns
     }
 
     fn is_long_now(&self) -> bool {
@@ -326,9 +339,8 @@ impl Chooser {
     /// more than at the program's next one.
     fn long_ns(&self, class: Class, site: u32, visit: u32, has_rival: impl Fn(u64) -> bool) -> Option<u64> {
         let (longest_ns, long) = (self.active.stall.longest_ns, self.long.get());
-        let is_open = matches!(class, Class::Code | Class::Call)
-            && longest_ns > self.usual_ns()
-            && long.until_ns.is_none();
+        let is_open =
+            matches!(class, Class::Code | Class::Call) && self.has_long() && long.until_ns.is_none();
         (is_open && has_rival(now_ns().saturating_add(longest_ns))).then_some(())?;
         let weight = f64::from(visit).recip();
         self.long.set(Long { sites: long.sites + weight, ..long });
@@ -353,12 +365,12 @@ impl Chooser {
 
     fn has_credit(&self, has_rival: bool) -> bool {
         let (mut budget, now_ns, stall) = (self.budget.borrow_mut(), now_ns(), &self.active.stall);
-        let most_ns = self.usual_ns().saturating_mul(BURST);
+        let most_ns = self.usual_ns.saturating_mul(BURST);
         let earned_ns = ((now_ns - budget.counted_ns) as f64 * stall.share) as u64;
         (budget.credit_ns, budget.counted_ns) =
             (budget.credit_ns.saturating_add(earned_ns).min(most_ns), now_ns);
         // A program that starts with one thread must not use up the time of its later ones.
-        budget.credit_ns >= if has_rival { self.usual_ns() } else { most_ns }
+        budget.credit_ns >= if has_rival { self.usual_ns } else { most_ns }
     }
 
     fn eager(&self) -> u32 {
@@ -372,9 +384,9 @@ impl Chooser {
     /// Each order of magnitude is equally likely. In whole microseconds.
     fn length_ns(&self, site: u32, visit: u32) -> u64 {
         let (least, count) = self.style.halvings;
-        let most_ns = self.usual_ns() >> (least + self.draw(3, site, visit) % count);
+        let most_ns = self.usual_ns >> (least + self.draw(3, site, visit) % count);
         let length_ns = most_ns - self.draw(4, site, visit) % (most_ns / 2 + 1);
-        (length_ns / 1000 * 1000).max(SHORTEST_NS).min(self.usual_ns())
+        (length_ns / 1000 * 1000).max(SHORTEST_NS).min(self.usual_ns)
     }
 
     /// The time until the instruction `place` is sampled again, after this `visit` of one of its sites. Samples come in short

@@ -29,6 +29,7 @@ pub(super) struct Site {
     pub(super) is_after: bool,
     /// Whether that is a call which counts as one.
     pub(super) is_call: bool,
+    pub(super) is_in_go_runtime: bool,
     /// The code from there on.
     pub(super) bytes: [u8; 8],
 }
@@ -59,8 +60,15 @@ pub(super) struct Code {
     pub(super) starts: OnceLock<Vec<Start>>,
 }
 
-/// Gives the functions of a program in Go, from its [`Code`] without sites, and whether a call of each counts as atomic.
-pub(super) type GoFunctions<'a> = &'a dyn Fn(&Code) -> Vec<(Range<u64>, bool)>;
+pub(super) struct GoFunction {
+    pub(super) code: Range<u64>,
+    /// Whether a call of it counts as an atomic instruction.
+    pub(super) is_atomic: bool,
+    pub(super) is_of_runtime: bool,
+}
+
+/// Gives the functions of a program in Go, sorted, from its [`Code`] without sites.
+pub(super) type GoFunctions<'a> = &'a dyn Fn(&Code) -> Vec<GoFunction>;
 
 struct Elf<'a>(&'a [u8]);
 
@@ -137,18 +145,21 @@ impl Code {
         code.frames = code.frames_of(elf).unwrap_or_default();
         code.read_symbols(elf);
         let mut functions = Vec::from_iter(code.frames.functions());
-        let mut callees = Vec::new();
+        let of_go = if code.is_go { go(&code) } else { Vec::new() };
+        let callees = Vec::from_iter(of_go.iter().filter(|one| one.is_atomic).map(|one| one.code.start));
         if code.is_go {
-            for (function, is_atomic) in go(&code) {
-                callees.extend(is_atomic.then_some(function.start));
-                functions.push(function);
-            }
+            functions.extend(of_go.iter().map(|one| one.code.clone()));
         } else if functions.len() < code.symbols.len() / 2 {
             functions.extend(code.symbols.iter().map(|(function, _)| function.clone()));
         }
         functions.sort_by_key(|function| function.start);
         functions.dedup_by_key(|function| function.start);
         code.find_sites(elf, &functions, &callees);
+        for site in &mut code.sites {
+            let function = of_go.get(of_go.partition_point(|one| one.code.end <= site.address));
+            site.is_in_go_runtime =
+                function.is_some_and(|one| one.is_of_runtime && one.code.contains(&site.address));
+        }
         code
     }
 
@@ -205,7 +216,13 @@ impl Code {
             let body = &rest[..rest.len().min((function.end - function.start) as usize)];
             atomics(body, function.start, callees, |address, is_after, is_call| {
                 let bytes = rest.get((address - function.start) as usize..).and_then(<[u8]>::first_chunk);
-                sites.extend(bytes.map(|bytes| Site { address, is_after, is_call, bytes: *bytes }));
+                sites.extend(bytes.map(|bytes| Site {
+                    address,
+                    is_after,
+                    is_call,
+                    is_in_go_runtime: false,
+                    bytes: *bytes,
+                }));
             });
             for (at, target) in loaded_addresses(body, function.start) {
                 if ends.contains(&target) && is_instruction(body, at) {

@@ -1,6 +1,6 @@
 //! The programs and libraries that a process has mapped, and the stacks of its threads.
 
-use super::code::Code;
+use super::code::{Code, GoFunction};
 use super::unwind::Rule;
 use super::{hash_text, probes};
 use crate::machine::disk::read;
@@ -38,6 +38,12 @@ const STATEMENTS: [&str; 8] = [
 
 /// How the functions of Go's test runner begin, and those with which its runtime starts a thread.
 const RUNNER: [&str; 4] = ["testing.", "runtime.mstart", "runtime/cgo", "threadentry"];
+
+/// Its functions in assembly have no package.
+fn is_of_go_runtime(function: &str) -> bool {
+    ["runtime.", "internal/runtime/", "runtime/internal/"].iter().any(|start| function.starts_with(start))
+        || !function.contains('.')
+}
 
 /// Whose code an instruction is.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -161,7 +167,9 @@ impl Module {
             unchecked
                 .map(|(code, name)| {
                     let [start, end] = [code.start, code.end].map(|at| (at as u64).wrapping_sub(shift));
-                    (start..end, name.strip_prefix("runtime.").is_some_and(|name| STATEMENTS.contains(&name)))
+                    let is_atomic =
+                        name.strip_prefix("runtime.").is_some_and(|name| STATEMENTS.contains(&name));
+                    GoFunction { code: start..end, is_atomic, is_of_runtime: is_of_go_runtime(name) }
                 })
                 .collect()
         };
@@ -193,14 +201,10 @@ impl Module {
             let Some((name, size)) = self.go.as_ref().and_then(|go| go.frame(address as usize)) else {
                 return (self.origin, self.code.frames.rule(address.wrapping_sub(self.shift)));
             };
-            let is_runtime = ["runtime.", "internal/runtime/", "runtime/internal/"]
-                .iter()
-                .any(|start| name.starts_with(start));
             let switches = name.strip_prefix("runtime.").is_some_and(|name| SWITCHES.contains(&name));
             let rule = Rule { is_from_frame_pointer: false, offset: size as i64 + 8, saved: None };
-            // Its functions in assembly have no package.
             (
-                if is_runtime || !name.contains('.') { Origin::Runtime } else { Origin::Program },
+                if is_of_go_runtime(name) { Origin::Runtime } else { Origin::Program },
                 (!switches).then_some(rule),
             )
         };

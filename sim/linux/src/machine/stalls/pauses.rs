@@ -3,6 +3,8 @@
 //! Nobody knows how long a test will run, so each order of magnitude of its time gets as many pauses. Some make a timer late, and
 //! some fall into the work that follows it, where new timeouts have just begun.
 //!
+//! A seed with long stalls also pauses a suite while that has only one thread, since no other stall could make its timers late.
+//!
 //! A pause's visit is the microsecond of its test, without earlier pauses. So it stays in place if those are removed. Its site is
 //! the test's, plus the number of earlier turns in that microsecond.
 
@@ -92,7 +94,14 @@ impl Thread {
         if let Some(lingerer) = lingers {
             Box::pin(self.linger(lingerer)).await;
         }
-        let Some(active) = host.active_fault().filter(|active| active.stall.together) else {
+        let is_alone = |active: &Active| {
+            host.stalls.is_suite.get()
+                && active.nodes == 1
+                && host.follow_fault().is_some_and(|chooser| chooser.has_long())
+                && !host.has_company()
+        };
+        let Some(active) = host.active_fault().filter(|active| active.stall.together || is_alone(active))
+        else {
             return has_lingered;
         };
         let is_paused = || now_ns() < host.stalls.pauses.borrow().until_ns;
@@ -146,7 +155,7 @@ impl Thread {
             site,
             visit,
             length_ns,
-            moment: "together with all other threads".to_owned(),
+            moment: crate::suites::PAUSED.to_owned(),
             stack: stack.unwrap_or_default(),
         });
         stalls::hold(active.fault, length_ns).await;

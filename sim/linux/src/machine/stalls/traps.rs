@@ -35,12 +35,11 @@ impl Modules {
 }
 
 impl Module {
-    /// Sets all its traps, page by page.
-    fn set_traps(&self, memory: &File) -> std::io::Result<()> {
+    /// Sets the traps that are wanted, page by page.
+    fn set_traps(&self, memory: &File, is_wanted: impl Fn(&Site) -> bool) -> std::io::Result<()> {
         let address = |site: &Site| site.address.wrapping_add(self.shift);
-        for sites in
-            self.code.sites.chunk_by(|one, next| one.address / PAGE_BYTES == next.address / PAGE_BYTES)
-        {
+        let wanted = Vec::from_iter(self.code.sites.iter().copied().filter(is_wanted));
+        for sites in wanted.chunk_by(|one, next| one.address / PAGE_BYTES == next.address / PAGE_BYTES) {
             let start = address(&sites[0]);
             if self.addresses.contains(&start) {
                 let mut bytes = vec![0; (address(&sites[sites.len() - 1]) - start) as usize + 1];
@@ -62,6 +61,13 @@ impl Thread {
         OpenOptions::new().read(true).write(true).open(format!("/proc/{}/mem", self.process.thawed()))
     }
 
+    /// The same, opened once for all traps of a turn.
+    fn trap_memory(&self) -> Option<Rc<File>> {
+        let memory = self.stalls.memory.take().or_else(|| self.code_memory().ok().map(Rc::new));
+        self.stalls.memory.set(memory.clone());
+        memory
+    }
+
     /// Sets the traps of new code, and those that are due.
     pub(super) fn set_stall_traps(&self, chooser: &Chooser) {
         if !chooser.active.stall.atomics {
@@ -81,6 +87,9 @@ impl Thread {
         if std::mem::replace(&mut traps.test, chooser.test.get()) != traps.test {
             let waiting = std::mem::take(&mut traps.due).into_iter().map(|(_, address)| address);
             traps.due = std::mem::take(&mut traps.hit).into_iter().chain(waiting).map(|at| (0, at)).collect();
+            if modules.all.iter().any(|module| matches!(module.origin, Origin::Python | Origin::Jvm)) {
+                chooser.note_interpreter();
+            }
         }
         self.return_traps(modules, traps, chooser);
     }
@@ -89,8 +98,11 @@ impl Thread {
         if !matches!(module.origin, Origin::Program | Origin::Runtime) {
             return;
         }
+        // Go's scheduler and allocator would get most samples of a test, and a stall there mostly blocks all other threads too.
+        let spares = self.process.host.stalls.reports_tests.get();
+        let is_wanted = |site: &Site| !(site.is_in_go_runtime && spares);
         let is_set = module.code.sites.is_empty()
-            || self.code_memory().and_then(|memory| module.set_traps(&memory)).is_ok();
+            || self.trap_memory().is_some_and(|memory| module.set_traps(&memory, is_wanted).is_ok());
         // The loader refers to the end of its own code.
         if module.origin == Origin::Program
             && let Some(why) =
@@ -106,12 +118,10 @@ impl Thread {
         }
     }
 
-    /// Returns the process's memory, if it had to open that.
-    fn return_traps(&self, modules: &Modules, traps: &mut Traps, chooser: &Chooser) -> Option<File> {
-        let mut memory = None;
+    fn return_traps(&self, modules: &Modules, traps: &mut Traps, chooser: &Chooser) {
         while let Some(address) = chooser.take_due(&mut traps.due) {
             let Some(site) = modules.site(address) else { continue };
-            let memory = memory.get_or_insert_with(|| self.code_memory()).as_ref().ok()?;
+            let Some(memory) = self.trap_memory() else { return };
             // The process may have unloaded its library, and use that memory for something else.
             let mut bytes = [0; 8];
             if memory.read_exact_at(&mut bytes, address).is_ok()
@@ -120,13 +130,11 @@ impl Thread {
                 let _ = memory.write_all_at(&[STALL_TRAP], address);
             }
         }
-        memory?.ok()
     }
 
     /// Puts the instruction back at which it has faulted. Returns whether that had a trap.
     pub(super) fn meet_trap(&self, registers @ [address, ..]: [u64; 3]) -> bool {
         let Some(site) = self.process.stalls.borrow().modules.site(address) else { return false };
-        let mut memory = None;
         if let Some(chooser) = self.process.host.chooser() {
             let delay_ns = if self.stalls.trap.take() == address {
                 Some(0)
@@ -135,12 +143,11 @@ impl Thread {
             };
             // An atomic instruction and the one after it bring each other's traps back, within one turn.
             let OfProcess { modules, traps, .. } = &mut *self.process.stalls.borrow_mut();
-            memory = self.return_traps(modules, traps, &chooser);
+            self.return_traps(modules, traps, &chooser);
             traps.hit.extend((traps.test != 0).then_some(address));
             traps.due.extend(delay_ns.map(|delay_ns| (now_ns().saturating_add(delay_ns), address)));
         }
-        let memory = memory.map_or_else(|| self.code_memory(), Ok);
-        memory.and_then(|memory| memory.write_all_at(&site.bytes[..1], address)).is_ok()
+        self.trap_memory().is_some_and(|memory| memory.write_all_at(&site.bytes[..1], address).is_ok())
     }
 
     /// Counts the visit of a trap, and returns when it is wanted again.
