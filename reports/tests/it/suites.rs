@@ -98,18 +98,18 @@ fn unittest_has_a_verdict_and_a_junit_case_for_each_test() {
 }
 
 #[test]
-#[ignore = "slow: about 40 runs of Python"]
+#[ignore = "slow: about 50 runs of Python"]
 fn a_test_is_broken_only_after_twelve_seeds_and_timeouts_end_in_either_order() {
     needs_programs!();
     let Some(project) = Project::of("ties", "/usr/bin/python3 -V") else { return };
     let words = [
-        "BROKEN test_ties.Ties.test_broken: fails 15 of 15 runs",
+        "BROKEN test_ties.Ties.test_broken: fails 20 of 20 runs",
         "FLAKY test_ties.Ties.test_dice",
         "FLAKY test_ties.Ties.test_timeouts",
         "If it passes without hogwash",
     ];
     project.expect(
-        "hogwash fuzz --jobs 1 --seeds 3 --set stalls=off -- /usr/bin/python3 -m unittest",
+        "hogwash fuzz --jobs 1 --seeds 8 --set stalls=off -- /usr/bin/python3 -m unittest",
         1,
         &words,
     );
@@ -119,10 +119,9 @@ fn a_test_is_broken_only_after_twelve_seeds_and_timeouts_end_in_either_order() {
 fn a_lone_thread_gets_pauses_on_the_seeds_with_long_stalls() {
     needs_programs!();
     let Some(project) = Project::of("ties", "true") else { return };
-    let script = "read begun _ </proc/uptime; sleep 1; sleep 1; sleep 1; read ended _ </proc/uptime; exit $((${ended%.*} - ${begun%.*} > 3))";
-    let fuzz =
-        format!("hogwash fuzz --jobs 1 --base 7 --seeds 3 --set test.longest-pause=30s -- sh -c '{script}'");
-    project.expect(&fuzz, 1, &["cause: a slow machine. It fails if the process pauses for "]);
+    let text =
+        project.expect("hogwash fuzz --jobs 1 --base 19 --seeds 3 -- sleep 60", 0, &["3 runs: 0 failed"]);
+    assert!(!text.contains(" 0 passed"), "{text}");
 }
 
 #[test]
@@ -168,7 +167,7 @@ fn a_cause_tells_a_longer_sleep_from_a_fix_and_an_order_from_chance() {
 fn go_has_each_kind_of_flake_also_behind_long_tests() {
     needs_programs!();
     let Some(project) = Project::of("go", "go version") else { return };
-    let tests = project.tests("--seeds 18 -- go test ./pool");
+    let tests = project.tests("--seeds 36 -- go test ./pool");
     project.is_flaky(&tests["TestRace"], "race", "pool_test.go:27: count = ");
     assert!(tests["TestRace"]["cause"]["stalls"].to_string().contains("(pool_test.go:21)"), "{tests:?}");
     project.is_flaky(&tests["TestLease"], "slow-machine", "the lease has run out");
@@ -176,8 +175,8 @@ fn go_has_each_kind_of_flake_also_behind_long_tests() {
     assert!(tests["TestSlow"]["verdict"] == "passed" && !tests.contains_key("TestGroup"), "{tests:?}");
     project.is_flaky(&tests["TestGroup/dice"], "chance", "unlucky");
     project.expect("echo 'func TestNew(t *testing.T) {}' >>pool/pool_test.go", 0, &[]);
-    let tests = project.tests("--seeds 18 -- go test ./pool");
-    assert_eq!([&tests["TestNew"]["runs"], &tests["TestSlow"]["runs"]], [36, 18]);
+    let tests = project.tests("--seeds 36 -- go test ./pool");
+    assert_eq!([&tests["TestNew"]["runs"], &tests["TestSlow"]["runs"]], [72, 36]);
     project.expect("echo 'func {' >>pool/pool.go; hogwash fuzz -- go test ./...", 2, &["pool.go:23"]);
 }
 

@@ -19,8 +19,8 @@ const OUTPUT_LINES: usize = 200;
 /// The most other failures of a test, and seeds, that are named.
 const OTHERS_MAX: usize = 3;
 const SEEDS_MAX: usize = 10;
-const ONLY_INSIDE: &str = "A broken test has failed on every seed. If it passes without hogwash, it may need the internet, \
-    a server of the host, or computing that takes time; `--skip NAME` leaves it out.";
+const ONLY_INSIDE: &str = "A broken test has failed on every seed. If it passes without hogwash, it may need the internet \
+    or a server of the host, or rely on how long computing takes; `--skip NAME` leaves it out.";
 const KINDS: [(SeedKind, &str); 3] =
     [(SeedKind::Plain, "plain"), (SeedKind::Pauses, "with pauses"), (SeedKind::Stalls, "with stalls")];
 
