@@ -1,8 +1,8 @@
 //! Decides which tests run on which seeds.
 //!
-//! A test that has failed then runs alone on as many seeds again, 60 at most, and on 12 at least if it has never passed. So do up to 100 tests that the last call with the
-//! same command and folder of runs didn't have. With `--seeds 1`, no further run follows. With `--time-limit`, the last third
-//! of the time is left for those runs once a test has failed.
+//! A test that has failed then runs alone on as many seeds again, 60 at most, and on 12 at least if it has never passed. So do
+//! up to 100 tests that the last call with the same command and folder of runs didn't have. With `--seeds 1`, no further run
+//! follows. With `--time-limit`, the last third of the time is left for those runs once a test has failed.
 #![expect(clippy::disallowed_types, reason = "the search has a time limit")]
 
 use super::cause::Cause;

@@ -13,8 +13,8 @@ use sim::fault::stalls::Frame;
 use std::rc::Rc;
 use std::time::Duration;
 
-/// The least time that most reads of a monotonic clock take in a suite. It stands for the code between two reads: otherwise a timer of
-/// a microsecond is never due at once, and Go sleeps a millisecond for it.
+/// The least time that most reads of a monotonic clock take in a suite. It stands for the code between two reads: otherwise
+/// a timer of a microsecond is never due at once, and Go sleeps a millisecond for it.
 pub(super) const CLOCK_READ_NS: u64 = 1000;
 
 /// The simulated CPU time after which a process counts as one that stays busy.
