@@ -74,14 +74,14 @@ fn needs_its_margin(test: &Value) -> bool {
 fn unittest_has_a_verdict_and_a_junit_case_for_each_test() {
     needs_programs!();
     let Some(project) = Project::of("python", "/usr/bin/python3 -V") else { return };
-    let fuzz = "hogwash fuzz --jobs 1 --seeds 3 --skip test_shop.Shop.test_offer --junit tests.xml -- /usr/bin/python3 -m unittest";
+    let fuzz = "hogwash fuzz --jobs 1 --seeds 1 --skip test_shop.Shop.test_offer --junit tests.xml -- /usr/bin/python3 -m unittest";
     let words = [
-        "BROKEN test_shop.Shop.test_broken",
+        "FAILED test_shop.Shop.test_broken",
         "test_shop.py:11: AssertionError: None != 'short'",
-        "BROKEN test_shop.Shop.test_hang",
+        "FAILED test_shop.Shop.test_hang",
         "in   test_hang (test_shop.py:14)",
         " UNNAMED_VARIABLE",
-        "4 tests on 3 seeds: 1 passed, 2 broken, 1 skipped",
+        "4 tests on 1 seed: 1 passed, 2 failed, 1 skipped",
     ];
     project.expect(&format!("UNNAMED_VARIABLE=1 {fuzz}"), 1, &words);
     project.expect(
@@ -95,6 +95,33 @@ fn unittest_has_a_verdict_and_a_junit_case_for_each_test() {
     project.expect(&format!("SHOP_MODE=short {}", one("test_broken")), 0, &["1 passed"]);
     project.expect(&one("test_orders"), 4, &["NOTHING TESTED", "is skipped: no database"]);
     project.expect(&one("test_misspelt"), 4, &["NOTHING TESTED"]);
+}
+
+#[test]
+#[ignore = "slow: about 50 runs of Python"]
+fn a_test_is_broken_only_after_twelve_seeds_and_timeouts_end_in_either_order() {
+    needs_programs!();
+    let Some(project) = Project::of("ties", "/usr/bin/python3 -V") else { return };
+    let words = [
+        "BROKEN test_ties.Ties.test_broken: fails 20 of 20 runs",
+        "FLAKY test_ties.Ties.test_dice",
+        "FLAKY test_ties.Ties.test_timeouts",
+        "If it passes without hogwash",
+    ];
+    project.expect(
+        "hogwash fuzz --jobs 1 --seeds 8 --set stalls=off -- /usr/bin/python3 -m unittest",
+        1,
+        &words,
+    );
+}
+
+#[test]
+fn a_lone_thread_gets_pauses_on_the_seeds_with_long_stalls() {
+    needs_programs!();
+    let Some(project) = Project::of("ties", "true") else { return };
+    let text =
+        project.expect("hogwash fuzz --jobs 1 --base 19 --seeds 3 -- sleep 60", 0, &["3 runs: 0 failed"]);
+    assert!(!text.contains(" 0 passed"), "{text}");
 }
 
 #[test]
@@ -140,7 +167,7 @@ fn a_cause_tells_a_longer_sleep_from_a_fix_and_an_order_from_chance() {
 fn go_has_each_kind_of_flake_also_behind_long_tests() {
     needs_programs!();
     let Some(project) = Project::of("go", "go version") else { return };
-    let tests = project.tests("--seeds 18 -- go test ./pool");
+    let tests = project.tests("--seeds 36 -- go test ./pool");
     project.is_flaky(&tests["TestRace"], "race", "pool_test.go:27: count = ");
     assert!(tests["TestRace"]["cause"]["stalls"].to_string().contains("(pool_test.go:21)"), "{tests:?}");
     project.is_flaky(&tests["TestLease"], "slow-machine", "the lease has run out");
@@ -148,8 +175,8 @@ fn go_has_each_kind_of_flake_also_behind_long_tests() {
     assert!(tests["TestSlow"]["verdict"] == "passed" && !tests.contains_key("TestGroup"), "{tests:?}");
     project.is_flaky(&tests["TestGroup/dice"], "chance", "unlucky");
     project.expect("echo 'func TestNew(t *testing.T) {}' >>pool/pool_test.go", 0, &[]);
-    let tests = project.tests("--seeds 18 -- go test ./pool");
-    assert_eq!([&tests["TestNew"]["runs"], &tests["TestSlow"]["runs"]], [36, 18]);
+    let tests = project.tests("--seeds 36 -- go test ./pool");
+    assert_eq!([&tests["TestNew"]["runs"], &tests["TestSlow"]["runs"]], [72, 36]);
     project.expect("echo 'func {' >>pool/pool.go; hogwash fuzz -- go test ./...", 2, &["pool.go:23"]);
 }
 
@@ -185,6 +212,44 @@ fn a_goroutine_that_stays_busy_hangs_or_leaks() {
         "4 tests on 1 seed: 1 passed, 3 failed",
     ];
     project.expect("hogwash fuzz --seeds 1 --leaks --set drain=5s -- go test ./busy", 1, &words);
+}
+
+#[test]
+#[ignore = "slow: computes for half a minute"]
+fn a_loop_around_select_hangs() {
+    needs_programs!();
+    let Some(project) = Project::of("go", "go version") else { return };
+    // The loop is interrupted at a moment that differs between runs, so the exit code may be 1 or 3.
+    let line = "! hogwash fuzz --seeds 1 --set drain=5s --test TestSelects -- go test ./timing";
+    project.expect(line, 0, &["it has been busy for 500ms", "runs\n         in   shop/timing.TestSelects"]);
+}
+
+#[test]
+#[ignore = "slow: builds tests in Go"]
+fn goroutines_with_short_sleeps_take_turns_and_never_stall_in_the_runtime() {
+    needs_programs!();
+    let Some(project) = Project::of("go", "go test -c ./timing") else { return };
+    project.expect("hogwash fuzz --seeds 3 --set stalls=off --test TestShortSleeps -- ./timing.test", 0, &[]);
+    let run =
+        "hogwash run target/hogwash/.tests/*.toml --set test.tests=TestRaceAndSleep --set stalls=on --seed";
+    let line =
+        format!("for seed in $(seq 12); do {run} $seed; hogwash events latest --kind stall; done; true");
+    let text = project.expect(&line, 0, &["an atomic instruction stack="]);
+    assert!(!text.contains("an atomic instruction stack=runtime."), "{text}");
+}
+
+#[test]
+#[ignore = "slow: builds tests in Go"]
+fn a_cause_does_not_depend_on_the_seed_that_fails_first() {
+    needs_programs!();
+    let Some(project) = Project::of("go", "go test -c ./timing") else { return };
+    // These fail first by one long stall, and by five brief ones.
+    for (flags, name, kind) in
+        [("--base 15", "TestRaceAndSleep", "race"), ("--base 54 --stalls", "TestShortMargin", "slow-machine")]
+    {
+        let tests = project.tests(&format!("{flags} --fail-fast --test {name} -- ./timing.test"));
+        project.is_flaky(&tests[name], kind, "not done");
+    }
 }
 
 #[test]
@@ -264,6 +329,21 @@ fn node_blames_only_the_test_that_hangs_or_exits() {
         4,
         &["NOTHING TESTED"],
     );
+}
+
+#[test]
+#[ignore = "slow: two starts of Node.js"]
+fn node_blames_a_test_for_an_assertion_after_its_end() {
+    needs_programs!();
+    let line = "node -e 'process.exit(+(parseInt(process.versions.node) < 26))'";
+    let Some(project) = Project::of("node-late", line) else { return };
+    let words = [
+        "FAILED late.test.mjs > ends early",
+        "late.test.mjs:5: after the test's end: AssertionError",
+        "1 !== 2",
+        "2 tests on 1 seed: 1 passed, 1 failed",
+    ];
+    project.expect("hogwash fuzz --seeds 1 -- node --test", 1, &words);
 }
 
 #[test]

@@ -45,7 +45,7 @@ pub(crate) struct Host {
     pub(crate) spins: RefCell<spin::Known>,
     /// How much longer a thread computes before it is checked for a loop, after checks that found none.
     pub(crate) spin_delay: Cell<std::time::Duration>,
-    /// The CPU time of threads that were stopped in a loop.
+    /// The CPU time of threads that were proved to spin.
     pub(crate) looped_ns: Cell<u64>,
     /// Number of turns for which loops are still looked for early.
     pub(crate) wary_turns: Cell<u32>,
@@ -76,6 +76,8 @@ pub(crate) struct Host {
     pub(crate) has_hidden_program: Cell<bool>,
     pub(crate) timer_slack: std::time::Duration,
     pub(crate) is_hurried: bool,
+    /// In a suite, the random number from which follows how late the timeouts of each thread are.
+    pub(crate) lateness: Option<u64>,
     /// The files to which Antithesis's SDKs write.
     pub(crate) sdk_files: Vec<String>,
     pub(crate) figures: super::process::usage::Figures,
@@ -140,6 +142,7 @@ impl Host {
             has_hidden_program: Cell::new(false),
             timer_slack: program.timer_slack,
             is_hurried: program.is_hurried,
+            lateness: program.is_suite.then(|| sim::node::stream("lateness").next_u64()),
             sdk_files: super::sdk::files(program),
             udp_ports: Ports::default(),
             ipc: Ipc::default(),

@@ -39,7 +39,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     },
     Setting {
         name: boot::SHARED_SEED,
-        why: "set by hogwash, so that the seeds of a pipeline or the dense runs of a sweep share a boot: the seed of all but the faults and the workload",
+        why: "set by hogwash, so that the seeds of a pipeline share a boot: the seed of all but the faults and the workload",
         default: "0",
         kind: SettingKind::Number { least: 0, most: u32::MAX as u64 },
     },

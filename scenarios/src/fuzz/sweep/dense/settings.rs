@@ -76,13 +76,7 @@ impl Draw<'_> {
         }
         // With one seed, the first power loss of each run would keep or lose the same.
         if self.set.is_some() && open.has_load {
-            let seed = self.stream("simulation").next_u64() >> 32;
-            match plan.boot() {
-                Some(_) => {
-                    _ = plan.settings.entry(sim::boot::SHARED_SEED.to_owned()).or_insert(seed.to_string())
-                }
-                None => plan.seed = seed,
-            }
+            plan.seed = self.stream("simulation").next_u64() >> 32;
         }
         // The first runs keep the boot of the runs that count calls.
         if self.set.is_some() && plan.boot().is_some() {
