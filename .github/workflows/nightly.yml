@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [ci, changes, corpus, published, release, release-main, requests, search, slurm, stores]
+        part: [ci, changes, controls, corpus, published, release, release-main, requests, search, slurm, stores]
     steps:
       - uses: actions/checkout@v7
         with:

@@ -154,9 +154,10 @@ impl RunSummary {
         self.nothing_served.as_deref().filter(|_| self.violations.is_empty())
     }
 
-    /// The laws that are undecided, unless the plan allows that.
+    /// The laws that are undecided, unless the plan allows that. No plan allows a harness to check nothing.
     pub fn undecided(&self) -> impl Iterator<Item = &str> {
-        let is_weak = |law: &String| self.judgements.get(law) != Some(&Judgement::Expected);
+        let is_weak =
+            |law: &String| self.unchecked.is_some() || self.judgements.get(law) != Some(&Judgement::Expected);
         let laws = self
             .verdicts
             .iter()

@@ -293,11 +293,10 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
         [&results.idle, &results.without_effect, &summary.untested].iter().any(|list| !list.is_empty());
     let has_gaps = |swept: &Swept| {
         // A dense run waits for moments that it has drawn blindly, and that the system may not have.
-        let is_missed = |family: &Family, count: &Count| {
-            count.missed > 0 && (*family != Family::Dense || count.struck == 0)
+        let is_gap = |(family, count): (&Family, &Count)| {
+            count.errors > 0 || count.missed > 0 && *family != Family::Dense
         };
-        swept.counted_until_ns.is_some()
-            || swept.strikes.iter().any(|(family, count)| is_missed(family, count) || count.errors > 0)
+        swept.counted_until_ns.is_some() || swept.strikes.iter().any(is_gap)
     };
     let is_idle = is_idle || how.sweeps.iter().any(has_gaps);
     let unwritten = written.is_err() || summarized.is_err();

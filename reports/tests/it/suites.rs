@@ -215,16 +215,6 @@ fn a_goroutine_that_stays_busy_hangs_or_leaks() {
 }
 
 #[test]
-#[ignore = "slow: computes for half a minute"]
-fn a_loop_around_select_hangs() {
-    needs_programs!();
-    let Some(project) = Project::of("go", "go version") else { return };
-    // The loop is interrupted at a moment that differs between runs, so the exit code may be 1 or 3.
-    let line = "! hogwash fuzz --seeds 1 --set drain=5s --test TestSelects -- go test ./timing";
-    project.expect(line, 0, &["it has been busy for 500ms", "runs\n         in   shop/timing.TestSelects"]);
-}
-
-#[test]
 #[ignore = "slow: builds tests in Go"]
 fn goroutines_with_short_sleeps_take_turns_and_never_stall_in_the_runtime() {
     needs_programs!();

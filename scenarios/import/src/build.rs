@@ -7,6 +7,7 @@ mod shell;
 pub(crate) mod tools;
 
 use crate::dockerfile::Recipe;
+use crate::dockerfile::script::Script;
 use crate::dockerfile::steps::{Run, Source, Step, VENV, is_tool};
 use crate::files::{matching, within};
 use anyhow::{Context, Result, bail};
@@ -160,13 +161,17 @@ impl<'a> Build<'a> {
         let (mut chain, mut steps) = (String::new(), String::new());
         // Images have these folders.
         let usual = ["/tmp", "/usr/local/bin"].map(|folder| placed(&root, folder));
-        usual.iter().filter(|_| self.has_consent).try_for_each(fs::create_dir_all)?;
+        let only_copies = !self.has_consent && !recipe.has_commands();
+        usual.iter().filter(|_| self.has_consent || only_copies).try_for_each(fs::create_dir_all)?;
         let all = &recipe.stages[index].steps;
         let mut copies = Copies::of(&root);
         for (number, step) in all.iter().enumerate() {
             let (inputs, files) = match step {
                 Step::Skipped(_) => continue,
-                Step::Script(_) if !self.has_consent && !recipe.has_commands() => continue,
+                Step::Script(script) if only_copies => {
+                    make_folders(&root, script)?;
+                    continue;
+                }
                 Step::Script(_) | Step::Folder(_) => (String::new(), Vec::new()),
                 Step::Copy { from: Source::Stage(other), .. } if recipe.is_for_browsers(*other) => continue,
                 Step::Copy { from: Source::Stage(other), patterns, .. } => (
@@ -376,6 +381,19 @@ fn is_expression(words: &[String], number: usize) -> bool {
     let has_flag = words.iter().any(|word| is_flag(word) || is_attached(word));
     ["sed", "grep"].contains(&words[0].as_str())
         && if has_flag { is_flag(&words[number - 1]) || is_attached(&words[number]) } else { is_first() }
+}
+
+/// Makes the folders of a script that has only `mkdir`, without running it. Later copies go into them.
+fn make_folders(root: &Path, script: &Script) -> Result<()> {
+    let words = script.commands.iter().flat_map(|words| &words[1..]);
+    for word in
+        words.filter(|word| !word.starts_with('-') && !word.contains(['$', '{', '*']) && !word.contains(".."))
+    {
+        let folder = placed(root, &Path::new(&script.folder).join(word).to_string_lossy());
+        check_within(root, &folder)?;
+        fs::create_dir_all(folder)?;
+    }
+    Ok(())
 }
 
 /// Refuses a `place` whose folder is outside the stage at `root`, because a link leads there.

@@ -18,7 +18,7 @@ use std::time::Instant;
 
 /// The most runs for one failure.
 const RUNS_MAX: usize = 70;
-/// So many of them are kept from the removal of brief stalls, to try one long stall in their place.
+/// The runs among those that are kept from the removal of brief stalls, to try one long stall in their place.
 const RUNS_KEPT: usize = 20;
 /// Only this many stalls are shortened one by one. A failure that needs more, and for long, comes from the time that they take.
 const FEW: usize = 3;

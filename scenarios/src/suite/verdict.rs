@@ -7,7 +7,7 @@ use sim::suite::{SeedKind, TESTS};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// A test that has failed on fewer seeds, and passed on none, may still be flaky. So many in a row have each kind of seed.
+/// A test that has failed on fewer seeds, and passed on none, may still be flaky. This many seeds in a row include each kind.
 pub(super) const BROKEN_SEEDS: u64 = 12;
 /// Fewer failures among the others, and none alone, may be chance.
 const AMONG_RUNS: u64 = 3;
@@ -128,7 +128,7 @@ impl Test {
         }
     }
 
-    /// Whether it has failed each run, also a plain one. No delay is then to blame.
+    /// Whether it has failed each run among the others, also a plain one. No delay is then to blame.
     pub fn always_fails(&self) -> bool {
         self.status() > Status::Flaky && self.failure_with(SeedKind::Plain).is_some()
     }

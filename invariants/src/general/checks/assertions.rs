@@ -17,7 +17,7 @@ pub(super) struct Assertions {
     excused: BTreeMap<NodeIndex, &'static str>,
     /// The node and name of each that runs, and whether it is the last, for which there is no excuse.
     commands: BTreeMap<u32, (NodeIndex, String, bool)>,
-    /// Whether a command has ended by itself since the drivers began.
+    /// Whether a driver has ended by itself since they began, with a result that counts.
     has_ended: bool,
     /// Why nothing has checked their work.
     unchecked: Option<String>,
@@ -77,9 +77,11 @@ impl Assertions {
             Fact::Exit { .. } => self.commands.retain(|_, (node, ..)| *node != event.node),
             Fact::CommandEnd { number, failure, output } => {
                 let Some((_, name, is_last)) = self.commands.remove(number) else { return };
-                self.has_ended = true;
+                let excuse = self.excused.get(&event.node).filter(|_| !is_last);
+                let is_driver = !name.rsplit('/').next().is_some_and(|file| file.starts_with("anytime_"));
+                self.has_ended |= is_driver && (failure.is_empty() || excuse.is_none());
                 let text = format!("the command `{name}` ends with {failure}");
-                match self.excused.get(&event.node).filter(|_| !is_last) {
+                match excuse {
                     _ if failure.is_empty() => self.seen += 1,
                     Some(kind) => {
                         let warning = format!(

@@ -243,10 +243,10 @@ fn a_command_of_a_harness_may_be_a_link_to_a_file_that_its_copy_makes_executable
 
 #[test]
 fn the_mode_of_a_copy_needs_no_flag_and_leaves_the_other_files_of_its_folder_alone() {
-    let dockerfile = "FROM debian\nCOPY data /app/\nCOPY --chmod=755 start /app/\nRUN mkdir /made\nCMD app";
+    let dockerfile = "FROM debian\nRUN mkdir /app\nCOPY --chmod=755 start /app\nCOPY data /app/\nCMD app";
     let folder = folder(COMPOSE, &[("Dockerfile", dockerfile), ("data", ""), ("start", "")]);
     let built = build(folder.path(), false).unwrap();
-    assert_eq!(built.project.services[0].skipped_steps(), ["mkdir /made"]);
+    assert_eq!(built.project.services[0].skipped_steps(), ["mkdir /app"]);
     let mode = |path| built.project.services[0].find(path).unwrap().metadata().unwrap().mode();
     assert_eq!(["/app/data", "/app/start"].map(|path| mode(path) & 0o100 != 0), [false, true]);
     fs::set_permissions(folder.path().join("start"), PermissionsExt::from_mode(0o755)).unwrap();

@@ -63,13 +63,19 @@ pub(super) struct Given<'a> {
 
 impl Given<'_> {
     /// # Errors
-    /// If it skips a style that there isn't.
+    /// If it skips a style that there isn't, or all that come again and again.
     pub(super) fn check(&self) -> Result<(), ScenarioError> {
         let names = Vec::from_iter(Style::all().map(|style| style.name));
-        self.skipped.split_whitespace().find(|name| !names.contains(name)).map_or(Ok(()), |name| {
-            let reason = format!("there is no style `{name}`, only {}", names.join(", "));
-            Err(ScenarioError::Set { argument: format!("{SKIPPED}={}", self.skipped), reason })
-        })
+        let reason = match self.skipped.split_whitespace().find(|name| !names.contains(name)) {
+            Some(name) => format!("there is no style `{name}`, only {}", names.join(", ")),
+            None if Turns::new(Subject::Quorum, |style| !self.skips(style)).is_some() => return Ok(()),
+            None => "it leaves no style but that of the first run".to_owned(),
+        };
+        Err(ScenarioError::Set { argument: format!("{SKIPPED}={}", self.skipped), reason })
+    }
+
+    fn skips(&self, style: &Style) -> bool {
+        self.skipped.split_whitespace().any(|name| name == style.name)
     }
 
     /// Whether runs of `system` get the load that suits their style.
@@ -130,9 +136,11 @@ impl<'a> Dense<'a> {
         let draws_load =
             given.sets_load(system) && system.plan.workload.clients > 0 && !given.open.choices.is_empty();
         let turns = Turns::new(subject, |style| {
-            !given.skipped.split_whitespace().any(|name| name == style.name)
+            !given.skips(style)
                 && (style.order != Order::Plain || given.plain_faults.is_some())
                 && (!style.is_only_load() || draws_load)
+                // A client of the scenario's has its own pace and load.
+                && (style.stretch >= 1.0 || system.plan.workload.clients > 0)
         })?;
         let (clusters, answers, avoider) = (clusters.to_vec(), census.answers, Avoider::default());
         Some(Self { stack, given, turns, clusters, answers, shard, failover_ns: None, made: 0, avoider })
@@ -159,7 +167,7 @@ impl<'a> Dense<'a> {
         let rate_per_s = (load.clients > 0).then_some(load.rate_per_s);
         let rarer = rate_per_s.map_or(1.0, |rate_per_s| own_per_s / rate_per_s);
         rolls::add(&mut plan, number, [from_ns, from_ns + span_ns]);
-        let operations = self.operations(&plan);
+        let (operations, has_options) = (self.operations(&plan), plan.settings.contains_key(style::OPTIONS));
         let recipe = self.recipe(system, (style, turn), beat_ns, !operations.is_empty(), &mut rng);
         let mut strike = Strike::new(Family::Dense, 0, "")
             .on(Arc::new(plan))
@@ -178,6 +186,7 @@ impl<'a> Dense<'a> {
             strike,
             failover_ns,
             favourite: None,
+            has_options,
             span_ns: [from_ns, from_ns + span_ns],
             answers: self.answers.map(|(word, gap_ns)| (word, (gap_ns as f64 * rarer) as u64)),
             rng,
@@ -241,6 +250,7 @@ impl<'a> Dense<'a> {
         let span_ns = match style.load {
             _ if style.beats <= SHORT_BEATS => style.beats * beat_ns,
             _ if system.is_harness() => system.drive_ns(),
+            _ if style.order == Order::Sequence => style.beats * beat_ns,
             _ if is_own => {
                 system.at(85).saturating_sub(from_ns).clamp(style.beats / 2 * beat_ns, OWN_SPAN_NS)
             }

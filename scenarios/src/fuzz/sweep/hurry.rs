@@ -108,7 +108,7 @@ mod tests {
         let pause = || Inject::Pause(nodes.clone());
         let mut long = [
             series(Family::Outage, 0, pause()),
-            series(Family::Mix, 0, pause()),
+            series(Family::Disk, 0, pause()),
             // It excuses crashes, which the others must not inherit.
             series(Family::Outage, 1, Inject::NoNames(nodes.clone())),
             series(Family::Outage, 2, pause()),

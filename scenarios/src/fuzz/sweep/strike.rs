@@ -8,7 +8,7 @@ use crate::retime::{retime, span};
 use invariants::tolerances::{FAILOVER_OUTAGE_NS, SERVED_WITHIN_NS};
 use invariants::{errors, outages, processes, recovers, service};
 use serde::{Deserialize, Serialize};
-use sim::fault::{After, Fault, Inject, SWEPT};
+use sim::fault::{After, Cause, Fault, Inject, SWEPT};
 use sim::plan::Plan;
 use sim::stack::PROGRAMS;
 use std::collections::BTreeSet;
@@ -178,8 +178,11 @@ impl Strike {
         self
     }
 
-    /// Makes all its faults one series.
+    /// Makes all its faults one series, if it has any.
     pub(super) fn into_series(mut self) -> Self {
+        if self.faults.is_empty() {
+            return self;
+        }
         self.series.clear();
         self.series.push(0..self.faults.len());
         self.lasting()
@@ -394,11 +397,13 @@ impl Strike {
         }
         for (number, fault) in (1..).zip(&self.faults) {
             let end_ns = if fault.end_ns == 0 { plan.duration_ns } else { fault.end_ns };
-            plan.faults.push(Fault {
-                name: format!("{SWEPT}{number}{}", fault.name),
-                end_ns,
-                ..fault.clone()
-            });
+            let mut fault = Fault { name: format!("{SWEPT}{number}{}", fault.name), end_ns, ..fault.clone() };
+            if let Some(After { event: Cause::FaultStart(first) | Cause::FaultEnd(first), .. }) =
+                &mut fault.after
+            {
+                *first = self.name_of(first).unwrap_or_else(|| first.clone());
+            }
+            plan.faults.push(fault);
         }
         // TCP's pauses double, so what a cut has dropped may be sent again long after its end.
         let is_cut = |fault: &Fault| matches!(fault.inject, Inject::Cut(_) | Inject::Flap(_));
@@ -409,6 +414,14 @@ impl Strike {
         let excused = self.excused(system);
         plan.expect.extend(excused.into_iter().map(|law| (law.to_owned(), "any".to_owned())));
         plan
+    }
+
+    /// The name in its plan of the first fault that a scenario has called `name`.
+    fn name_of(&self, name: &str) -> Option<String> {
+        let is_it =
+            |fault: &Fault| fault.name.strip_prefix('-').and_then(|own| own.split('.').next()) == Some(name);
+        let (number, fault) = (1..).zip(&self.faults).find(|(_, fault)| is_it(fault))?;
+        Some(format!("{SWEPT}{number}{}", fault.name))
     }
 
     /// The laws that a correct system may break under this strike.

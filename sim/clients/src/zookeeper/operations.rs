@@ -37,7 +37,7 @@ const LONG: Duration = Duration::from_secs(15);
 const PAUSE: Duration = Duration::from_millis(500);
 
 thread_local! {
-    /// The servers at which the current ones have begun. Each world has its own thread.
+    /// The servers at which the current long sessions have begun. Each world has its own thread.
     static WATCHED: RefCell<BTreeSet<String>> = const { RefCell::new(BTreeSet::new()) };
 }
 
@@ -133,7 +133,11 @@ impl Connection {
         let key = self.any_key(prefix, rng);
         if WATCHED.with_borrow(|servers| !servers.contains(&self.endpoint.node)) {
             let session = Session::open(&self.endpoint, SESSION_TIMEOUT_MS).await?;
-            sim::task::spawn(self.with_session(session).keep_watching(key.clone()));
+            sim::task::spawn(self.with_session(session).keep_watching(self.any_key("c", rng)));
+        }
+        // Without other operations, nothing would change what those sessions watch.
+        if rng.chance(0.5) {
+            self.compare_and_set(rng).await?;
         }
         if self.view(&key, true).await?.1.is_some() {
             sleep(rng.duration(Duration::ZERO..mix::WAITS_AT_MOST / 2)).await;

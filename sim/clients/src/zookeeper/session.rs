@@ -196,8 +196,15 @@ impl Session {
         let paths = Vec::from_iter(
             self.watches.iter().filter(|(_, watch)| watch.due.is_some()).map(|(key, _)| path(key).0),
         );
+        // An error of an earlier attempt may have named a later transaction, and set no watch.
+        let known = self
+            .watches
+            .values()
+            .filter_map(|watch| watch.due)
+            .min()
+            .map_or(seen, |due| due.cast_signed() - 1);
         // The other two lists are for missing nodes and for children.
-        let body = Writer::default().i64(seen).count(paths.len()).bytes(&paths.concat()).count(0).count(0);
+        let body = Writer::default().i64(known).count(paths.len()).bytes(&paths.concat()).count(0).count(0);
         self.ask((SET_WATCHES, body)).await.map(|_| true)
     }
 

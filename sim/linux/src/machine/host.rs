@@ -45,7 +45,7 @@ pub(crate) struct Host {
     pub(crate) spins: RefCell<spin::Known>,
     /// How much longer a thread computes before it is checked for a loop, after checks that found none.
     pub(crate) spin_delay: Cell<std::time::Duration>,
-    /// The CPU time of threads that were proved to spin.
+    /// The CPU time of threads that were stopped in a loop.
     pub(crate) looped_ns: Cell<u64>,
     /// Number of turns for which loops are still looked for early.
     pub(crate) wary_turns: Cell<u32>,

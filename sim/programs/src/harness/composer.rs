@@ -307,7 +307,7 @@ fn give_up(reason: String) {
 /// Runs the last command, after the others have ended or are killed.
 pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
     let within = deployment.duration(FINISH_WITHIN);
-    let Some(([mut last, other], has_template)) =
+    let Some(([mut last, mut other], has_template)) =
         with(|run| (std::mem::take(&mut run.last), run.has_template))
     else {
         return true;
@@ -323,20 +323,7 @@ pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
     {
         sleep(TICK).await;
     }
-    with(|run| Vec::from_iter(run.running.values().map(|(_, task)| task.clone())))
-        .iter()
-        .flatten()
-        .for_each(AbortHandle::abort);
-    sleep(TICK).await;
-    if let Some(killed) = with(|run| run.killed.clone()).flatten()
-        && let Some(skipped) = last.take_if(|last| last.kind == Kind::Finally)
-    {
-        node::record(Fact::Skip {
-            what: format!("`{}`", skipped.name),
-            why: format!("`{killed}` didn't end by itself"),
-        });
-        last = other;
-    }
+    end_commands(&mut last, &mut other).await;
     if let Some(restarted) = with(|run| run.restarted).flatten().filter(|_| last.is_some()) {
         sleep_until(restarted + RESTART).await;
     }
@@ -348,7 +335,10 @@ pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
     });
     if let Some(command) = again.flatten() {
         sleep(RESTART).await;
-        finish(&command, within).await;
+        if !finish(&command, within).await {
+            with(|run| run.killed = Some(command.name.clone()));
+            end_commands(&mut last, &mut other).await;
+        }
     }
     match last {
         Some(last) if !finish(&last, within).await && !is_up(last.node) => {
@@ -361,6 +351,24 @@ pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
         _ => {}
     }
     true
+}
+
+/// Kills the commands that still run. If one hasn't ended by itself, the `other` command replaces a `last` one that needs that.
+async fn end_commands(last: &mut Option<Command>, other: &mut Option<Command>) {
+    with(|run| Vec::from_iter(run.running.values().map(|(_, task)| task.clone())))
+        .iter()
+        .flatten()
+        .for_each(AbortHandle::abort);
+    sleep(TICK).await;
+    if let Some(killed) = with(|run| run.killed.clone()).flatten()
+        && let Some(skipped) = last.take_if(|last| last.kind == Kind::Finally)
+    {
+        node::record(Fact::Skip {
+            what: format!("`{}`", skipped.name),
+            why: format!("`{killed}` didn't end by itself"),
+        });
+        *last = other.take();
+    }
 }
 
 /// Whether the program of `node` runs, so that a command can run beside it.

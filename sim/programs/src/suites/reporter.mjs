@@ -48,19 +48,21 @@ function* endFile(file, error) {
 }
 
 // Only a remark tells of an error that a test has caused after its end.
-function* failFile(file) {
-  const all = remarks.get(file) ?? [];
-  let isExplained = false;
-  for (const [mention, { name, line }] of mentions.get(file) ?? []) {
-    const remark = all.find((text) => text.includes(mention));
-    if (!remark) continue;
+function lateErrors(file) {
+  return [...(mentions.get(file) ?? [])].flatMap(([mention, { name, line }]) => {
+    const remark = remarks.get(file)?.find((text) => text.includes(mention));
+    if (!remark) return [];
     const error = /created the error "(.*)" and would/s.exec(remark)?.[1] ?? remark;
-    yield fact(name, "fail", `${basename(file)}:${line}: after the test's end: ${error.replace(/:\n+/, ": ").trim()}`);
-    isExplained = true;
-  }
+    return [fact(name, "fail", `${basename(file)}:${line}: after the test's end: ${error.replace(/:\n+/, ": ").trim()}`)];
+  });
+}
+
+function* failFile(file) {
+  const late = lateErrors(file);
+  yield* late;
   const own = failed.get(file);
   const detail = own.exitCode === undefined ? reason(own) : lastWords(file, own);
-  if (!isExplained) yield fact(file, "fail", [...all, detail].join("\n"));
+  if (late.length === 0) yield fact(file, "fail", [...(remarks.get(file) ?? []), detail].join("\n"));
 }
 
 function end(name, { skip, todo, details }) {
@@ -105,4 +107,6 @@ export default async function* report(events) {
       yield end(begun.get(key)?.shift() ?? name, data);
     }
   }
+  // Node doesn't fail a file for a late error if one of its tests has failed anyway.
+  for (const file of remarks.keys()) if (!failed.has(file)) yield* lateErrors(file);
 }

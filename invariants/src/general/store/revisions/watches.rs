@@ -29,7 +29,7 @@ pub(super) fn judge(history: &History, deletions: &[Deletion]) -> Vec<Anomaly> {
                 let is_first = watches.get(id).is_none_or(|watch| watch.due == watch.first);
                 let new = Watch { replica, keys, first: *from, due: *from, event: at, has_fired: false };
                 let watch = watches.entry(*id).or_insert(new);
-                (watch.due, watch.event) = (*from, at);
+                (watch.replica, watch.due, watch.event) = (replica, *from, at);
                 let anomaly = watch.disorder(history, *to, versions, is_first);
                 let anomaly = anomaly.or_else(|| watch.gap(history, *to, versions, deletions));
                 watch.due = watch.due.max(to.saturating_add(1));

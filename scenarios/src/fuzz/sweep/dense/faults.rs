@@ -23,7 +23,8 @@ const RARE_KILLS: u64 = 4;
 const DRIVERS_SHARE: f64 = 0.3;
 /// The fewest restarts of two kinds that have each order of three.
 const SEQUENCE: usize = 10;
-const CLOCK_STEPS_S: [i64; 6] = [-300, -20, -5, 20, 300, 2 * 86_400];
+/// Small steps of a clock, and large ones. Those end what a topic's options promise for a time, such as its deduplication.
+const CLOCK_STEPS_S: [[i64; 3]; 2] = [[-20, -5, 20], [-300, 300, 2 * 86_400]];
 
 /// The faults of a dense run, while they are drawn.
 pub(super) struct Faults<'a> {
@@ -39,6 +40,8 @@ pub(super) struct Faults<'a> {
     pub(super) span_ns: [u64; 2],
     /// The fact that shows an answer, and its mean distance under this run's load.
     pub(super) answers: Option<(&'static str, u64)>,
+    /// Whether its workload has options.
+    pub(super) has_options: bool,
     pub(super) rng: Stream,
 }
 
@@ -227,7 +230,8 @@ impl Faults<'_> {
             Kind::Stop => stop(nodes),
             Kind::Pause => Inject::Pause(on(nodes)),
             Kind::Clock => {
-                let by_ns = draw(&CLOCK_STEPS_S, &mut self.rng) * SECOND.cast_signed();
+                let size = usize::from(!self.has_options && self.rng.chance(0.5));
+                let by_ns = draw(&CLOCK_STEPS_S[size], &mut self.rng) * SECOND.cast_signed();
                 Inject::ClockStep(ClockStep { nodes: from, by_ns, stays: false })
             }
             Kind::StuckDisk => Inject::StuckDisk(on(nodes)),

@@ -38,10 +38,9 @@ impl Recipe {
         let targets =
             Vec::from_iter(style.targets.iter().copied().filter(|target| (allowed.target)(*target)));
         let target = rng.pick(&targets).copied().unwrap_or(Target::Any);
-        let triggers = style
-            .triggers
-            .iter()
-            .filter(|(trigger, share)| rng.chance(*share) && (allowed.trigger)(*trigger));
+        let triggers = style.triggers.iter().filter(|(trigger, share)| {
+            rng.chance(*share) && (allowed.trigger)(*trigger) && has_kind_for(*trigger, &kinds)
+        });
         let triggers = triggers.map(|(trigger, _)| *trigger).collect();
         Self {
             style,
@@ -60,7 +59,7 @@ impl Recipe {
         self.kinds.iter().copied().filter(|kind| kind.kills()).collect()
     }
 
-    /// It in one line. `rate_per_s` is the load of built-in clients.
+    /// The recipe in one line. `rate_per_s` is the load of built-in clients.
     pub(super) fn words(&self, rate_per_s: Option<f64>) -> String {
         let mut parts = vec![format!("style {}", self.style.name)];
         if !self.kinds.is_empty() {
@@ -89,7 +88,17 @@ impl Recipe {
     }
 }
 
-/// A few kinds; `None` if no set is allowed whole. With all kinds in each run, one would hide what another finds. So some runs
+/// Whether one of these `kinds` can wait for `trigger`.
+fn has_kind_for(trigger: Trigger, kinds: &[Kind]) -> bool {
+    match trigger {
+        Trigger::Calls | Trigger::RareCalls => kinds.iter().any(|kind| kind.kills()),
+        Trigger::Elections => kinds.iter().any(|kind| !kind.hits_links()),
+        Trigger::Operations | Trigger::CatchUps => !kinds.is_empty(),
+        Trigger::End => true,
+    }
+}
+
+/// A few kinds; `None` if each set has a restart that isn't allowed. With all kinds in each run, one would hide what another finds. So some runs
 /// restart nothing, since a restart heals whatever is wrong in memory.
 fn kinds(from: Kinds, turn: usize, is_allowed: &dyn Fn(Kind) -> bool, rng: &mut Stream) -> Option<Vec<Kind>> {
     let (restarts, mut others, counts) = match from {

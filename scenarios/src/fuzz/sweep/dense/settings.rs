@@ -94,7 +94,7 @@ impl Draw<'_> {
     }
 }
 
-/// Settings that only sweeps draw, and only together: their names and their value.
+/// The names of settings that a sweep changes together, and the value that they get.
 pub(super) struct Variation(Vec<String>, &'static str);
 
 impl Variation {

@@ -46,16 +46,8 @@ const GUESS: Duration = Duration::from_secs(10);
 const RED_ZONE_BYTES: u64 = 128;
 const HANDLER_BYTES: u64 = 16_384;
 
-/// By their instructions, the loops in which threads of a host have spun.
-pub(crate) type Known = BTreeMap<u64, Loop>;
-
-#[derive(Clone, Copy)]
-pub(crate) struct Loop {
-    /// The number of its instructions.
-    length: usize,
-    /// Whether a thread was stopped in it without a proof.
-    is_guess: bool,
-}
+/// The instructions of loops in which threads of a host have spun, and the loops' lengths.
+pub(crate) type Known = BTreeMap<u64, usize>;
 
 /// A thread's last stop in a loop.
 #[derive(Default)]
@@ -144,15 +136,8 @@ impl Watch<'_> {
         if is_due {
             self.next = counted * 3;
         }
-        // The run already differs from others, and following the loop again would prove no more.
-        if known.is_some_and(|known| known.is_guess) && self.step(&mut traced).is_some() {
-            self.note(&[], self.guessed());
-            traced.interrupt();
-            host.wary_turns.set(WARY_TURNS);
-            return true;
-        }
         let steps = (counted.as_micros() / STEP_EVERY.as_micros()) as usize;
-        let steps = steps.max(known.map_or(0, |known| known.length) * 8).clamp(STEPS_MIN, STEPS_MAX);
+        let steps = steps.max(known.unwrap_or(0) * 8).clamp(STEPS_MIN, STEPS_MAX);
         let cpu_time = || super::turn::computed(thread.process.pid.get());
         let before = cpu_time();
         let stops = self.follow(&mut traced, steps, computed).is_some();
@@ -197,8 +182,7 @@ impl Watch<'_> {
             }
             course.clear();
         }
-        let (finding, moments) =
-            last.or_else(|| course::recurs(&course).then_some((Finding::Unknown, course)))?;
+        let (finding, moments) = last?;
         self.guess(&finding, &moments, computed)
     }
 
@@ -269,19 +253,14 @@ impl Watch<'_> {
                 process.name(None),
             )));
         }
+        let number = stop.number + 1;
         drop(stop);
-        self.note(moments, self.guessed());
+        self.note(moments, Stop { number, is_guess: true, content: Some(0), ..Stop::default() });
         Some(())
     }
 
-    fn guessed(&self) -> Stop {
-        let number = self.thread.stop.borrow().number + 1;
-        Stop { number, is_guess: true, content: Some(0), ..Stop::default() }
-    }
-
     fn note(&self, moments: &[Moment], stop: Stop) {
-        let known = Loop { length: moments.len(), is_guess: stop.is_guess };
-        let instructions = moments.iter().map(|moment| (moment.path.0, known));
+        let instructions = moments.iter().map(|moment| (moment.path.0, moments.len()));
         self.thread.process.host.spins.borrow_mut().extend(instructions);
         self.thread.stop.replace(stop);
     }

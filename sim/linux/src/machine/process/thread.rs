@@ -191,9 +191,7 @@ impl Thread {
             // Each check takes real time, so there should be few.
             let span_ns = self.spun_ns.get().clamp(CALL_NS, LOOP_NS_MAX);
             self.spun_ns.set(self.spun_ns.get() + span_ns);
-            if self.is_looping() {
-                self.process.host.looped_ns.update(|looped_ns| looped_ns + span_ns);
-            }
+            self.process.host.looped_ns.update(|looped_ns| looped_ns + span_ns);
             self.works(span_ns);
         } else {
             let span_ns = (self.spun_ns.get() / SPIN_PART).clamp(CALL_NS, SPIN_NS_MAX);

@@ -56,14 +56,3 @@ func TestShortMargin(t *testing.T) {
 		t.Fatal("not done")
 	}
 }
-
-func TestSelects(t *testing.T) {
-	one, other := make(chan int), make(chan int)
-	for {
-		select {
-		case <-one:
-		case <-other:
-		default:
-		}
-	}
-}

@@ -32,13 +32,6 @@ pub(super) fn periods(course: &[Moment]) -> impl Iterator<Item = usize> {
     period(|a, b| a.path == b.path).into_iter().chain(period(|a, b| a == b))
 }
 
-/// Whether `course` comes back to the same registers again and again, though by other ways, as a loop around Go's `select` does.
-pub(super) fn recurs(course: &[Moment]) -> bool {
-    let mut all = Vec::from_iter(course.iter().map(|moment| (moment.path, moment.registers)));
-    all.sort_unstable();
-    all.chunk_by(PartialEq::eq).any(|equal| equal.len() >= ROUNDS)
-}
-
 /// The index at which `round` begins, wherever it was entered: that of its least rotation.
 pub(super) fn beginning(round: &[Moment]) -> usize {
     let from = |start: usize| round[start..].iter().chain(&round[..start]);
@@ -65,12 +58,6 @@ mod tests {
         assert_eq!(periods([&[90, 80][..], &[10, 20, 11, 21].repeat(4)].concat()), [2, 4]);
         assert_eq!(periods([10, 10, 20].repeat(4)), [3, 3]);
         assert_eq!(periods([10, 20, 30].repeat(2)), [0; 0], "too few rounds");
-    }
-
-    #[test]
-    fn a_loop_with_random_branches_recurs_and_a_computation_does_not() {
-        assert!(recurs(&course([10, 21, 10, 32, 23, 10, 24])));
-        assert!(!recurs(&course([10, 21, 11, 32, 23, 12, 24])));
     }
 
     #[test]
