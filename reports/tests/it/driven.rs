@@ -306,6 +306,31 @@ fn one_driver_runs_after_the_faults_if_its_container_was_down_until_then() {
 }
 
 #[test]
+fn one_driver_runs_in_the_end_if_a_low_load_has_started_none() {
+    needs_programs!();
+    let folder = harness(SET_UP, &[("anytime_a", ""), ("parallel_driver_b", "exit 3")]);
+    let run = hogwash(folder.path(), &[], &["run", "compose.yaml", "--set", "workload.drive-for=1ms"]);
+    assert_says(&run, 1, &["`main/parallel_driver_b` ends with exit code 3"]);
+}
+
+#[test]
+fn an_anytime_command_does_not_check_the_work_of_a_killed_driver() {
+    needs_programs!();
+    let folder =
+        harness(SET_UP, &[("anytime_a", ""), ("singleton_driver_b", "sleep 999"), ("finally_c", "")]);
+    hogwash(folder.path(), &[], &["import", "compose.yaml", "--output", "x.toml"]);
+    let scenario = std::fs::read_to_string(folder.path().join("x.toml")).unwrap();
+    let kill = "\n[[fault]]\nat = '3s'\nfor = '1s'\ninject.crash = { role = 'workload-app' }\n";
+    let own = scenario.split("[[fault]]").next().unwrap();
+    std::fs::write(folder.path().join("x.toml"), format!("{own}{kill}")).unwrap();
+    assert_says(
+        &hogwash(folder.path(), &[], &["run", "x.toml"]),
+        4,
+        &["UNDECIDED", "`main/finally_c` is left out"],
+    );
+}
+
+#[test]
 fn two_reads_of_the_wall_clock_differ_in_a_harness() {
     needs_programs!();
     let rate = "python3 -S -c 'from time import time; [1 / (time() - time()) for _ in range(9)]'";

@@ -62,6 +62,13 @@ struct Run {
     failed: BTreeSet<NodeIndex>,
 }
 
+impl Run {
+    /// The command that runs after the faults if there is nothing else to judge: a driver, if one can be repeated.
+    fn spare(&self) -> Option<&Command> {
+        self.repeated.iter().min_by_key(|command| command.kind == Kind::Anytime)
+    }
+}
+
 thread_local! {
     /// Each world has its own thread.
     static RUN: RefCell<Option<Run>> = const { RefCell::new(None) };
@@ -225,9 +232,10 @@ async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
     let failed = with(|run| std::mem::take(&mut run.failed)).unwrap_or_default();
     failed.into_iter().filter(|node| control::process(*node).is_none()).for_each(control::start_by_hand);
     if with(|run| run.has_template && !run.has_driven) == Some(true) {
-        // Kills may have kept their container down all the time. One of them then runs without faults.
+        // Kills may have kept their container down all the time, or a low load has started none. One then runs without faults.
         sleep(TICK).await;
-        if with(|run| run.restarted.is_none() || run.repeated.is_empty()) == Some(true) {
+        let spare = with(|run| Some((run.spare()?.node, run.restarted.is_some()))).flatten();
+        if !spare.is_some_and(|(node, has_restarted)| has_restarted || is_up(node)) {
             return give_up("no driver has begun: a container with commands must not end".to_owned());
         }
     }
@@ -330,8 +338,9 @@ pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
     let is_idle = |run: &mut Run| run.has_template && !run.has_ended && run.heard_before == sdk::evaluated();
     // If kills have left nothing to judge, one more command runs without faults, and shows what they did.
     let again = with(|run| {
-        let is_due = run.restarted.is_some() && (!run.has_driven || last.is_none() && is_idle(run));
-        run.repeated.first().filter(|_| is_due).cloned()
+        let is_due =
+            !run.has_driven && !run.is_given_up || run.restarted.is_some() && last.is_none() && is_idle(run);
+        run.spare().filter(|_| is_due).cloned()
     });
     if let Some(command) = again.flatten() {
         sleep(RESTART).await;

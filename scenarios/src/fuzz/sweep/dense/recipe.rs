@@ -83,7 +83,7 @@ impl Recipe {
         });
         let moments = Vec::from_iter(moments).join(", ");
         parts.extend((!moments.is_empty()).then(|| format!("aimed at {moments}")));
-        parts.extend(rate_per_s.map(|rate_per_s| format!("{rate_per_s} requests/s")));
+        parts.extend(rate_per_s.map(|rate_per_s| format!("a load of {rate_per_s}/s")));
         parts.join("; ")
     }
 }
