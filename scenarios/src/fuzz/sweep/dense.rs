@@ -133,8 +133,11 @@ impl<'a> Dense<'a> {
             }
             _ => Subject::Other,
         };
-        let draws_load =
-            given.sets_load(system) && system.plan.workload.clients > 0 && !given.open.choices.is_empty();
+        // The commands of a harness make their own load.
+        let draws_load = !system.is_harness()
+            && given.sets_load(system)
+            && system.plan.workload.clients > 0
+            && !given.open.choices.is_empty();
         let turns = Turns::new(subject, |style| {
             !given.skips(style)
                 && (style.order != Order::Plain || given.plain_faults.is_some())
@@ -171,7 +174,7 @@ impl<'a> Dense<'a> {
         let recipe = self.recipe(system, (style, turn), beat_ns, !operations.is_empty(), &mut rng);
         let mut strike = Strike::new(Family::Dense, 0, "")
             .on(Arc::new(plan))
-            .of_recipe(style.name, recipe.words(rate_per_s));
+            .of_recipe(style.name, recipe.words(rate_per_s.filter(|_| !system.is_harness())));
         if let Some(faults) = self.given.plain_faults.filter(|_| style.order == Order::Plain) {
             let is_free = |fault: &Fault| !ingredients(&fault.inject, system).any(|part| self.avoids(&part));
             strike = faults(rng.next_u64() >> 32).into_iter().filter(is_free).fold(strike, Strike::and);
