@@ -318,16 +318,16 @@ fn an_anytime_command_does_not_check_the_work_of_a_killed_driver() {
     needs_programs!();
     let folder =
         harness(SET_UP, &[("anytime_a", ""), ("singleton_driver_b", "sleep 999"), ("finally_c", "")]);
-    hogwash(folder.path(), &[], &["import", "compose.yaml", "--output", "x.toml"]);
-    let scenario = std::fs::read_to_string(folder.path().join("x.toml")).unwrap();
-    let kill = "\n[[fault]]\nat = '3s'\nfor = '1s'\ninject.crash = { role = 'workload-app' }\n";
-    let own = scenario.split("[[fault]]").next().unwrap();
-    std::fs::write(folder.path().join("x.toml"), format!("{own}{kill}")).unwrap();
-    assert_says(
-        &hogwash(folder.path(), &[], &["run", "x.toml"]),
-        4,
-        &["UNDECIDED", "`main/finally_c` is left out"],
-    );
+    hogwash(folder.path(), &[], &["run", "compose.yaml", "--store", "runs"]);
+    let stored = std::fs::read_dir(folder.path().join("runs")).unwrap();
+    let plan =
+        stored.flat_map(|run| std::fs::read_to_string(run.unwrap().path().join("plan.toml"))).next().unwrap();
+    let kill =
+        "[[fault]]\nname = 'kill'\nstart = '3s'\nend = '4s'\ninject.crash = { nodes = ['workload-app-1'] }";
+    let own = plan.split("[[fault]]").next().unwrap();
+    std::fs::write(folder.path().join("killed.toml"), format!("{own}{kill}")).unwrap();
+    let run = hogwash(folder.path(), &[], &["replay", "killed.toml"]);
+    assert_says(&run, 4, &["UNDECIDED", "`main/finally_c` is left out"]);
 }
 
 #[test]

@@ -418,7 +418,9 @@ fn each_dense_run_prints_its_recipe_and_a_style_can_be_switched_off() {
         for (name, count) in counts {
             let recipes = lines.iter().filter_map(|line| line["strike"]["faults"][1].as_str());
             let own = recipes.filter(|recipe| recipe.starts_with(&format!("style {name}; ")));
-            assert_eq!(count["runs"], own.count(), "{name}");
+            // An undecided run is made once more, with a longer load.
+            let (runs, printed) = (count["runs"].as_u64().unwrap(), own.count() as u64);
+            assert!((runs..=2 * runs).contains(&printed) && runs > 0, "{name}: {runs}, {printed}");
         }
         ["blackout", "calls"].map(|name| counts.contains_key(name))
     };
