@@ -40,7 +40,9 @@ pub(super) const PRODUCT: Product = Product {
                 && !(is_set_to(config, "appendonly", "yes") && is_set_to(config, "appendfsync", "always"))
         },
     }),
-    can_run_check: |check| ["redis-cli", "valkey-cli"].iter().all(|client| !check.contains(client) || super::is_on_host(client)),
+    can_run_check: |check| {
+        ["redis-cli", "valkey-cli"].iter().all(|client| !check.contains(client) || super::is_on_host(client))
+    },
     advice: "; if it is only a cache, say `--set workload.caches={role}`",
     titles: &["Redis", "Valkey"],
     version: &["redis-server", "--version"],
