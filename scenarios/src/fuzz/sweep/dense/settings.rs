@@ -48,9 +48,10 @@ impl Draw<'_> {
         Stream::named(self.system.plan.seed, &format!("sweep/{owner}/{name}"))
     }
 
-    /// Whether its servers' threads may stall. That needs probes from their start on.
+    /// Whether its servers' threads may stall. That needs probes from their start on, and more than doubles the cost of a
+    /// harness's run, whose drivers set its load.
     pub(super) fn has_stalls(&self) -> bool {
-        self.set.is_some() && self.stream("stalls").chance(SHARE)
+        self.set.is_some() && !self.system.is_harness() && self.stream("stalls").chance(SHARE)
     }
 
     /// The plan without its faults, and without what `is_avoided`.
