@@ -263,7 +263,13 @@ fn shards_and_continued_sweeps_try_what_one_sweep_does() {
     sweep("a --shard 1/2");
     folder.expect("merge a", 2, &["missing or unfinished: 2/2"]);
     let second = sweep("b --shard 2/2");
-    assert_eq!(totals(&folder.json("merge a b", 1)), totals(&whole));
+    // Each shard draws dense runs of its own.
+    let known = |lines: &[Value]| {
+        let [_, _, mut strikes, state] = totals(lines);
+        assert!(strikes.as_object_mut().unwrap().remove("dense").is_some(), "{strikes}");
+        (strikes, state)
+    };
+    assert_eq!(known(&folder.json("merge a b", 1)), known(&whole));
     folder.expect("merge a whole", 2, &["2 batches"]);
     folder.expect("merge a a b", 2, &["there twice"]);
 
