@@ -101,7 +101,7 @@ pub(super) struct Dense<'a> {
 }
 
 /// The unit of a run's times, the time that it allows for a failover, and the time of all its faults.
-struct Pace {
+struct Times {
     beat_ns: u64,
     failover_ns: u64,
     span_ns: u64,
@@ -161,7 +161,7 @@ impl<'a> Dense<'a> {
         let draw = settings::Draw { system, stack: self.stack, open: &self.given.open, number, set };
         let mut plan = draw.plan(style, &|drawn| self.avoids(&Ingredient::Drawn(drawn.clone())));
         let from_ns = begin(&mut plan, system, style);
-        let Pace { beat_ns, failover_ns, span_ns } = self.pace(system, style, from_ns);
+        let Times { beat_ns, failover_ns, span_ns } = self.times(system, style, from_ns);
         let (own_per_s, load) = (system.plan.workload.rate_per_s, &mut plan.workload);
         if self.given.sets_load(system) {
             load.rate_per_s =
@@ -242,7 +242,7 @@ impl<'a> Dense<'a> {
     }
 
     /// The times of a run whose faults begin at `from_ns`.
-    fn pace(&self, system: &System, style: &Style, from_ns: u64) -> Pace {
+    fn times(&self, system: &System, style: &Style, from_ns: u64) -> Times {
         let failover_ns = self.failover_ns.unwrap_or(if self.clusters.is_empty() { 0 } else { FAILOVER_NS });
         // A client of the scenario's keeps its own pace, unless faults are to outlast long timeouts.
         let is_own = system.plan.workload.clients == 0 && (style.stretch <= 1.0 || system.is_harness());
@@ -263,7 +263,7 @@ impl<'a> Dense<'a> {
             _ => style.beats * beat_ns,
         };
         let failover_ns = if style.beats <= SHORT_BEATS { failover_ns } else { failover_ns.min(span_ns / 4) };
-        Pace { beat_ns, failover_ns, span_ns }
+        Times { beat_ns, failover_ns, span_ns }
     }
 
     /// The operations that the built-in clients of `plan` make. Each reaches a mark of its name.
