@@ -57,7 +57,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, Metadata};
 use std::io;
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
@@ -280,7 +280,7 @@ impl Disk {
         }
         let mut first_names = BTreeMap::<u64, PathBuf>::new();
         let mut volatile = Vec::new();
-        for (path, status, content) in volume::all() {
+        for (path, status) in volume::entries() {
             if is_in_memory(&path) {
                 volatile.push(path);
                 continue;
@@ -292,14 +292,16 @@ impl Disk {
                 fs::hard_link(other, &real)?;
                 continue;
             }
-            let content = content.unwrap_or_default();
+            let pieces = volume::pieces(status.inode);
             let mode = status.attributes.mode;
             match mode & libc::S_IFMT {
                 _ if status.is_directory => fs::create_dir(&real)?,
                 _ if mode == WHITEOUT => continue,
-                libc::S_IFLNK => self.make_link(&text_of(&content), &real)?,
+                libc::S_IFLNK => {
+                    self.make_link(&text_of(&Vec::from_iter(pieces.into_values()).concat()), &real)?
+                }
                 libc::S_IFIFO | libc::S_IFSOCK => make_node(&real, mode)?,
-                _ => write(&real, &content)?,
+                _ => write_with_holes(&real, status.length, &pieces)?,
             }
             self.set_rights(&real, &status.attributes)?;
             if !status.is_directory && status.links > 1 {
@@ -551,6 +553,14 @@ pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
 #[expect(clippy::disallowed_methods, reason = "the page cache is the machine's")]
 pub(super) fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
     fs::write(path, bytes)
+}
+
+/// Servers reserve many megabytes for a log, and writing their zeros would take longer than a restart.
+#[expect(clippy::disallowed_methods, reason = "the page cache is the machine's")]
+fn write_with_holes(path: &Path, length: u64, pieces: &BTreeMap<u64, Bytes>) -> io::Result<()> {
+    let file = fs::File::create(path)?;
+    file.set_len(length)?;
+    pieces.iter().try_for_each(|(offset, piece)| file.write_all_at(piece, *offset))
 }
 
 /// The bytes that a link's target has on the disk.

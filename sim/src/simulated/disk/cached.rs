@@ -1,5 +1,6 @@
 //! Operations for a page cache elsewhere: see [`crate::fs::volume`].
 
+use super::content::Content;
 use super::effects::SyncEnd;
 use super::tree::Inode;
 use super::{Attributes, Disk, Handle, Status, Target, Timed, check_end, failure};
@@ -231,7 +232,7 @@ impl Disk {
         self.altered.as_mut().map(std::mem::take).unwrap_or_default()
     }
 
-    pub(crate) fn all_entries(&mut self) -> Vec<(String, Status, Option<Bytes>)> {
+    pub(crate) fn all_entries(&mut self) -> Vec<(String, Status)> {
         let mut entries = Vec::new();
         let mut directories = vec![String::new()];
         while let Some(directory) = directories.pop() {
@@ -241,10 +242,13 @@ impl Disk {
                 if status.is_directory {
                     directories.push(path.clone());
                 }
-                let content = self.tree.content(status.inode).map(|content| content.all());
-                entries.push((path, status, content));
+                entries.push((path, status));
             }
         }
         entries
+    }
+
+    pub(crate) fn content_of(&mut self, inode: u64) -> Option<&Content> {
+        self.tree.content(inode).map(|content| &*content)
     }
 }

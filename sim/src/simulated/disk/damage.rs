@@ -12,10 +12,12 @@ impl Disk {
     /// The paths of all regular files that have anything but zeros.
     pub(crate) fn data_files(&mut self) -> Vec<String> {
         let entries = self.all_entries().into_iter();
-        let files = entries.filter(|(_, status, content)| {
+        let files = entries.filter(|(_, status)| {
             // Files of a service in Rust have no mode.
             [0, REGULAR].contains(&(status.attributes.mode & TYPE))
-                && content.as_ref().is_some_and(|content| content.iter().any(|byte| *byte != 0))
+                && self
+                    .content_of(status.inode)
+                    .is_some_and(|content| content.pieces().values().flatten().any(|byte| *byte != 0))
         });
         files.map(|(path, ..)| path).collect()
     }

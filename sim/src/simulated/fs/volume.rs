@@ -8,6 +8,7 @@ use crate::simulated::disk::Disk;
 use crate::simulated::host_data::{self, Use};
 use crate::simulated::kernel;
 use bytes::Bytes;
+use std::collections::BTreeMap;
 use std::io;
 use std::ops::Range;
 
@@ -280,6 +281,20 @@ pub fn altered() -> Vec<(u64, Range<u64>)> {
 }
 
 /// Everything on the disk: directories before what is in them. Files with several names appear once for each.
-pub fn all() -> Vec<(String, Status, Option<Bytes>)> {
+pub fn entries() -> Vec<(String, Status)> {
     with(|disk, _| disk.all_entries())
+}
+
+/// The [`entries`] with their contents.
+pub fn all() -> Vec<(String, Status, Option<Bytes>)> {
+    let with_content = |(path, status): (String, Status)| {
+        let content = with(|disk, _| disk.content_of(status.inode).map(|content| content.all()));
+        (path, status, content)
+    };
+    entries().into_iter().map(with_content).collect()
+}
+
+/// The content of the file `inode` without its holes, by offset.
+pub fn pieces(inode: u64) -> BTreeMap<u64, Bytes> {
+    with(|disk, _| disk.content_of(inode).map(|content| content.pieces())).unwrap_or_default()
 }

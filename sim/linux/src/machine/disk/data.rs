@@ -166,7 +166,7 @@ impl Disk {
             return;
         }
         let paths: BTreeMap<u64, String> =
-            volume::all().into_iter().map(|(path, status, _)| (status.inode, path)).collect();
+            volume::entries().into_iter().map(|(path, status)| (status.inode, path)).collect();
         for (inode, range) in altered {
             let Some(path) = paths.get(&inode) else { continue };
             let (Ok(handle), Ok(file)) =
