@@ -5,11 +5,13 @@
 pub mod around;
 mod causes;
 mod done;
+mod files;
 mod happened;
 mod journal;
 mod logged;
 mod merge;
 mod shard;
+mod steps;
 pub mod sweep;
 mod tally;
 mod work;

@@ -354,6 +354,7 @@ mod tests {
             stored: None,
             faults: Default::default(),
             logged: Default::default(),
+            steps: Default::default(),
         }
     }
 

@@ -3,6 +3,7 @@
 
 use super::happened::Faults;
 use super::logged::Logged;
+use super::steps::Steps;
 use super::{Batch, Place, Run, RunResult, Shard, Target, place};
 use crate::error::ScenarioError;
 use crate::identity::{self, Input, Inputs};
@@ -96,6 +97,9 @@ pub(super) struct Entry {
     /// What its servers have logged, if it is a run of a sweep.
     #[serde(default, skip_serializing_if = "Logged::is_empty")]
     pub(super) logged: Logged,
+    /// What they have done with their files while a fault waited for a call, if it is a dense run.
+    #[serde(default, skip_serializing_if = "Steps::is_empty")]
+    pub(super) steps: Steps,
 }
 
 impl Entry {

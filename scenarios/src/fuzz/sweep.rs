@@ -17,7 +17,6 @@ mod census;
 mod clocks;
 mod clusters;
 mod dense;
-mod files;
 mod first_start;
 mod harness;
 mod hurry;
@@ -48,6 +47,7 @@ pub use swept::{Count, Find, Notice, State, StyleCount, Swept};
 
 use super::done::Done;
 use super::journal::Entry;
+use super::steps::Steps;
 use super::tally::Tally;
 use super::work::{Made, Work, lock};
 use super::{Batch, Event, Events, Run, RunResult, Struck, Summary, causes};
@@ -105,7 +105,7 @@ pub fn sweep(
     let end = batch.time_limit.and_then(|limit| begun.checked_add(limit));
     batch.store.iter().for_each(store::Store::sweep);
     let state = (Tally::default(), super::journal::Journal::none());
-    let work = Work { reads_logs: true, ..Work::new(batch, stack, events, Done::default(), state) };
+    let work = Work { is_sweep: true, ..Work::new(batch, stack, events, Done::default(), state) };
     let is_late = || stop.load(Ordering::Relaxed) || end.is_some_and(|end| Instant::now() >= end);
     let name = name(batch, stack.as_ref());
     let (mut all, mut runs, mut is_cut) = (Vec::new(), 0, false);
@@ -480,7 +480,8 @@ impl Sweep<'_> {
         known: &[Blamed],
         batch_index: u64,
     ) -> Result<Outcome, ScenarioError> {
-        let (strike, Made { mut result, mut faults, mut logged }) = self.narrowed(system, strike, known)?;
+        let (strike, Made { mut result, mut faults, mut logged, steps }) =
+            self.narrowed(system, strike, known)?;
         let mut plan = strike.plan(system);
         let own = &plan.faults[self.plan.faults.len()..];
         let has_happened = |fault: &&Fault| !faults.idle.contains(&fault.name);
@@ -524,7 +525,8 @@ impl Sweep<'_> {
         let mut run = self.run_of_seed();
         run.strike = Some(Struck { faults: shown, missed, plan: self.write(&plan, &run) });
         let blamed = Blamed::new(&result, &plan.faults[first..], family);
-        let entry = Made { result, faults, logged }.entry(batch_index, run);
+        let steps = if strike.family == Family::Dense { steps } else { Steps::default() };
+        let entry = Made { result, faults, logged, steps }.entry(batch_index, run);
         Ok(Outcome::Struck(Box::new(self.report(&plan, entry)), blamed))
     }
 

@@ -179,7 +179,7 @@ impl Tally {
 
     /// Adds a run.
     pub(super) fn add(&mut self, entry: &Entry) {
-        let Entry { batch_index, run, result, stored, faults, logged } = entry;
+        let Entry { batch_index, run, result, stored, faults, logged, .. } = entry;
         let (batch_index, stored) = (*batch_index, stored.as_ref());
         // The lines of a stored run may all be common, and so left out.
         if !logged.is_empty() || self.logs.contains_key(&target(run)) {

@@ -5,6 +5,7 @@ use super::done::Done;
 use super::happened::{Faults, FaultsObserver};
 use super::journal::{Entry, Journal};
 use super::logged::{Logged, LogsObserver};
+use super::steps::Steps;
 use super::tally::{Claim, Tally};
 use super::{Batch, Event, Events, Job, Run, RunResult, Target};
 use crate::diff;
@@ -40,8 +41,8 @@ pub(super) struct Work<'a> {
     /// What its runs have used of the host.
     pub(super) inputs: Mutex<Inputs>,
     pub(super) trunks: Trunks,
-    /// Whether the logs of its servers are read.
-    pub(super) reads_logs: bool,
+    /// Whether the logs and the steps of its servers are read.
+    pub(super) is_sweep: bool,
 }
 
 /// A run to make.
@@ -52,17 +53,18 @@ struct Task {
     plan: Plan,
 }
 
-/// A run's result, its faults and its logs.
+/// A run's result, its faults, its logs and its steps.
 pub(super) struct Made {
     pub(super) result: RunResult,
     pub(super) faults: Faults,
     pub(super) logged: Logged,
+    pub(super) steps: Steps,
 }
 
 impl Made {
     pub(super) fn entry(self, batch_index: u64, run: Run) -> Entry {
-        let Self { result, faults, logged } = self;
-        Entry { batch_index, run, result, stored: None, faults, logged }
+        let Self { result, faults, logged, steps } = self;
+        Entry { batch_index, run, result, stored: None, faults, logged, steps }
     }
 }
 
@@ -74,7 +76,7 @@ struct Observers {
 
 impl From<RunResult> for Made {
     fn from(result: RunResult) -> Self {
-        Self { result, faults: Faults::default(), logged: Logged::default() }
+        Self { result, faults: Faults::default(), logged: Logged::default(), steps: Steps::default() }
     }
 }
 
@@ -106,7 +108,7 @@ impl<'a> Work<'a> {
             inputs,
             state: Mutex::new(state),
             trunks: Trunks::new(batch.jobs),
-            reads_logs: false,
+            is_sweep: false,
         }
     }
 
@@ -201,7 +203,8 @@ impl<'a> Work<'a> {
         }
         let result = RunResult::Ended(Box::new(summary));
         let logged = logs.map(|logs| logs.logged(plan)).unwrap_or_default();
-        Ok(Made { result, faults: faults.faults(plan), logged })
+        let steps = if self.is_sweep { Steps::of(plan, &first.coverage.moments) } else { Steps::default() };
+        Ok(Made { result, faults: faults.faults(plan), logged, steps })
     }
 
     /// The report of a run that ended normally, or else the reason why it didn't.
@@ -223,7 +226,7 @@ impl<'a> Work<'a> {
         let is_over = || self.events.is_interrupted();
         let attempt = || {
             let faults = FaultsObserver::default();
-            let logs = (self.reads_logs && plan.is_programs()).then(|| LogsObserver::new(plan));
+            let logs = (self.is_sweep && plan.is_programs()).then(|| LogsObserver::new(plan));
             let mut all: Vec<Box<dyn Observer>> = vec![Box::new(faults.clone())];
             all.extend(logs.clone().map(|logs| Box::new(logs) as _));
             Ok((sandbox::run_until(plan, self.stack, how, all, &is_over)?, Observers { faults, logs }))

@@ -2,6 +2,7 @@
 //! row of its [style].
 
 mod aimed;
+mod aims;
 mod faults;
 mod kind;
 mod recipe;
@@ -24,6 +25,7 @@ use crate::fuzz::journal::Entry;
 use crate::fuzz::{RunResult, Shard, causes};
 use crate::partitions::Cluster;
 use crate::{describe, usual};
+use aims::{Aim, Aims};
 use faults::Faults;
 use kind::Kind;
 use recipe::{Allowed, Recipe};
@@ -31,7 +33,7 @@ use sim::fault::{Fault, Inject};
 use sim::plan::Plan;
 use sim::rng::Stream;
 use sim::stack::{Choice, Stack};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use style::{Load, OPERATIONS, Order, Style, Subject, Target, Trigger, Turns};
 
@@ -98,6 +100,9 @@ pub(super) struct Dense<'a> {
     /// The number of runs so far.
     pub(super) made: u64,
     pub(super) avoider: Avoider,
+    aims: Aims,
+    /// For each run that isn't noted yet, by its number, the indexes of its faults at steps.
+    aimed: BTreeMap<u64, Vec<(usize, Aim)>>,
 }
 
 /// The unit of a run's times, the time that it allows for a failover, and the time of all its faults.
@@ -145,8 +150,9 @@ impl<'a> Dense<'a> {
                 // A client of the scenario's has its own pace and load.
                 && (style.stretch >= 1.0 || system.plan.workload.clients > 0)
         })?;
-        let (clusters, answers, avoider) = (clusters.to_vec(), census.answers, Avoider::default());
-        Some(Self { stack, given, turns, clusters, answers, shard, failover_ns: None, made: 0, avoider })
+        let (clusters, answers) = (clusters.to_vec(), census.answers);
+        let (failover_ns, made, avoider, aims, aimed) = Default::default();
+        Some(Self { stack, given, turns, clusters, answers, shard, failover_ns, made, avoider, aims, aimed })
     }
 
     /// Whether its runs have operations or limits that no other run of the sweep has.
@@ -172,9 +178,11 @@ impl<'a> Dense<'a> {
         rolls::add(&mut plan, number, [from_ns, from_ns + span_ns]);
         let (operations, has_options) = (self.operations(&plan), plan.settings.contains_key(style::OPTIONS));
         let recipe = self.recipe(system, (style, turn), beat_ns, !operations.is_empty(), &mut rng);
-        let mut strike = Strike::new(Family::Dense, 0, "")
-            .on(Arc::new(plan))
-            .of_recipe(style.name, recipe.words(rate_per_s.filter(|_| !system.is_harness())));
+        let mut strike = Strike::new(Family::Dense, 0, "").on(Arc::new(plan)).of_recipe(
+            self.made,
+            style.name,
+            recipe.words(rate_per_s.filter(|_| !system.is_harness())),
+        );
         if let Some(faults) = self.given.plain_faults.filter(|_| style.order == Order::Plain) {
             let is_free = |fault: &Fault| !ingredients(&fault.inject, system).any(|part| self.avoids(&part));
             strike = faults(rng.next_u64() >> 32).into_iter().filter(is_free).fold(strike, Strike::and);
@@ -189,16 +197,18 @@ impl<'a> Dense<'a> {
             strike,
             failover_ns,
             favourite: None,
+            aimed: Vec::new(),
             has_options,
             span_ns: [from_ns, from_ns + span_ns],
             answers: self.answers.map(|(word, gap_ns)| (word, (gap_ns as f64 * rarer) as u64)),
             rng,
         };
         faults.add_all(members, &operations);
-        let mut strike = faults.strike.into_series();
+        let (mut strike, aimed) = (faults.strike.into_series(), faults.aimed);
         if draw.has_stalls() && !self.avoids(&Ingredient::Fault("stall".to_owned())) {
             strike = stalls::beside(strike, system, number, from_ns);
         }
+        self.aimed.insert(self.made, aimed);
         self.made += 1;
         strike
     }
@@ -231,7 +241,7 @@ impl<'a> Dense<'a> {
             Trigger::Operations => has_operations,
             Trigger::Elections => has_leader,
             Trigger::End => !self.avoids_kind(Kind::PowerLoss) && !self.avoids_shared(Kind::PowerLoss),
-            Trigger::Calls | Trigger::RareCalls | Trigger::CatchUps => true,
+            Trigger::Calls | Trigger::RareSteps | Trigger::CatchUps => true,
         };
         Recipe::draw(style, turn, beat_ns, &Allowed { kind: &kind, target: &target, trigger: &trigger }, rng)
     }
@@ -293,9 +303,13 @@ impl<'a> Dense<'a> {
 
     /// Notes the run of `strike`. Returns what is left out from now on, if that is news.
     pub(super) fn note(&mut self, system: &System, strike: &Strike, entry: &Entry) -> Option<Avoided> {
+        let aimed = self.aimed.remove(&strike.number).unwrap_or_default();
         let RunResult::Ended(summary) = &entry.result else { return None };
         let plan = strike.plan(system);
-        let added = plan.faults[system.plan.faults.len()..].iter();
+        let added = &plan.faults[system.plan.faults.len()..];
+        let hit = aimed.into_iter().filter(|(index, _)| entry.faults.happened.contains(&added[*index].name));
+        self.aims.note(&entry.steps, hit.map(|(_, aim)| aim));
+        let added = added.iter();
         let broken = causes::in_order(summary);
         let until_ns = broken.first().map_or(u64::MAX, |first| first.at_ns);
         let faults =

@@ -4,10 +4,10 @@
 //! neighbours it takes to tell a point from those before it, the lower its rank.
 
 use super::census::Census;
-use super::files;
 use super::strike::{Family, Strike};
 use super::system::{Role, System, on};
-use super::times::{COMMITTED_NS, DOWN_NS, ELECTION_NS, LONG_NS, MILLISECOND};
+use super::times::{COMMITTED_NS, DOWN_NS, ELECTION_NS, LONG_NS, MILLISECOND, SYNCING_NS};
+use crate::fuzz::files;
 use sim::coverage::{Moment, Step};
 use sim::fault::{After, Call, Cause, Cut, FilePattern, Inject, On, OnChance, Trigger, WHERE_IT_HAPPENED};
 use sim::history::NodeIndex;
@@ -21,8 +21,6 @@ const LEVELS: [(usize, usize); 4] = [(0, 0), (1, 1), (3, 3), (8, 6)];
 const PAUSE_NS: u64 = 20 * MILLISECOND;
 /// The most points for one call on one kind of file. Threads interleave in endless ways.
 const POINTS_MAX: u32 = 24;
-/// Time after which a sync has written some of its sectors.
-const SYNCING_NS: u64 = 50_000;
 /// A node that never pauses has pieces of work of this length.
 const WORK_NS: u64 = 200 * MILLISECOND;
 

@@ -115,6 +115,9 @@ pub(super) struct Strike {
     /// The strikes that it has one after another, if it is a chain.
     #[serde(skip)]
     pub(super) parts: Vec<Self>,
+    /// The number of dense runs before it, if it is one.
+    #[serde(skip)]
+    pub(super) number: u64,
     /// The style of a dense run, and its recipe in words.
     #[serde(skip)]
     pub(super) recipe: Option<(&'static str, String)>,
@@ -143,6 +146,7 @@ impl Strike {
             after_ns,
             owed_ns: 0,
             parts: Vec::new(),
+            number: 0,
             recipe: None,
             base: None,
         }
@@ -153,8 +157,8 @@ impl Strike {
         Self { base: Some(plan), ..self }
     }
 
-    pub(super) fn of_recipe(self, style: &'static str, words: String) -> Self {
-        Self { recipe: Some((style, words)), ..self }
+    pub(super) fn of_recipe(self, number: u64, style: &'static str, words: String) -> Self {
+        Self { number, recipe: Some((style, words)), ..self }
     }
 
     /// Adds `number` to the name of its last fault, which then draws other random numbers than in other strikes.
@@ -326,6 +330,11 @@ impl Strike {
         self.down = if fault.inject.restarts() { hit } else { Vec::new() };
         self.faults.push(fault);
         Self { at_ns, over_ns: self.over_ns.max(end_ns), ..self }
+    }
+
+    /// The number of its faults.
+    pub(super) fn len(&self) -> usize {
+        self.faults.len()
     }
 
     /// The kind of its last fault.

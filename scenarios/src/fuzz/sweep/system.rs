@@ -1,8 +1,8 @@
 //! The system that a sweep strikes, as its runs without strikes show it.
 
 use super::census::Census;
-use super::files;
 use super::times::{MILLISECOND, SECOND};
+use crate::fuzz::files;
 use sim::description::{self, Kind};
 use sim::fault::{GracefulStop, Inject, On};
 use sim::fs::FileSystem;

@@ -1,9 +1,9 @@
 //! Strikes at a time: outages, failing disks and damaged files.
 
-use super::files;
 use super::strike::{Family, Strike};
 use super::system::{REPLICAS_MIN, Role, System, on, stop, without};
 use super::times::{ABSENCE_NS, COMMITTED_NS, DOWN_NS, ELECTION_NS, LONG_NS, SECOND};
+use crate::fuzz::files;
 use sim::fault::{Cut, Damage, Delay, FileDamage, Inject, OnChance};
 use sim::stack::PROGRAMS;
 

@@ -13,6 +13,8 @@ pub(super) const ELECTION_NS: u64 = 10 * SECOND;
 pub(super) const ABSENCE_NS: u64 = 50 * SECOND;
 /// The longest pause of TCP between two retransmissions.
 pub(super) const RETRANSMISSION_NS: u64 = 120 * SECOND;
+/// Time after which a sync has written some of its sectors.
+pub(super) const SYNCING_NS: u64 = 50_000;
 /// Time after a commit of names at which that has surely happened.
 pub(super) const COMMITTED_NS: u64 = 100 * MILLISECOND;
 

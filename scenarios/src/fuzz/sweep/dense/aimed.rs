@@ -1,13 +1,13 @@
 //! Faults that wait for a moment which a random time would seldom hit: a system call, an operation of the clients, or an election.
 //!
 //! Faults that wait for operations let a rare one, such as a compaction or a change of members, meet a fault as often as a
-//! write does. Rare calls are those of a snapshot or of a log's truncation.
+//! write does. Rare steps are those of a snapshot or of a log's truncation.
 
 use super::faults::Faults;
 use super::kind::Kind;
 use super::recipe::draw;
-use super::style;
-use crate::fuzz::sweep::times::{MILLISECOND, SECOND};
+use crate::fuzz::steps::{FileCall, Step, WITHIN_NS};
+use crate::fuzz::sweep::times::{MILLISECOND, SECOND, SYNCING_NS};
 use sim::fault::{After, Call, Cause, RARE_CALL, Sequence, Trigger, WHERE_IT_HAPPENED};
 
 /// The calls at which a node is killed while it recovers.
@@ -33,8 +33,6 @@ const RESTART_NS: u64 = SECOND / 2;
 const RARE_CALLS: u64 = 200;
 /// About how many faults of a run wait for operations.
 const AT_OPERATIONS: usize = 6;
-/// How soon after an operation has begun a node changes a file for it.
-const WORKS_NS: u64 = 100 * MILLISECOND;
 /// How many faults of a run wait for elections.
 const AT_ELECTIONS: u64 = 3;
 
@@ -87,26 +85,52 @@ impl Faults<'_> {
         }
     }
 
-    /// Adds `count` faults at rare calls: `kills`, or a full disk if the recipe has that.
-    pub(super) fn add_at_rare_calls(&mut self, kills: &[Kind], count: u64) {
-        let ((role, _), mut nth) = (self.victim(0), 0);
-        for _ in (0..count).filter(|_| !kills.is_empty()) {
-            nth += self.rng.below(1..2 * RARE_CALLS / count);
+    /// Adds faults at rare steps, of which about `count` happen: `kills`, or a full disk if the recipe has that.
+    pub(super) fn add_at_rare_steps(&mut self, kills: &[Kind], count: u64) {
+        let is_struck = |name: &str| self.system.roles.iter().any(|role| role.name == name);
+        let aims = self.dense.aims.choose((&self.recipe.kinds, count), is_struck, &mut self.rng);
+        // These hit steps that no run has shown yet.
+        let ((role, _), mut nth, blind) = (self.victim(0), 0, if aims.is_empty() { count } else { 1 });
+        for _ in 0..blind {
+            nth += self.rng.below(1..2 * RARE_CALLS / blind);
             let event = Cause::from(Trigger { event: self.call(RARE_CALL, &role), nth, every: false });
-            if self.recipe.kinds.contains(&Kind::FullDisk) {
-                self.add_after(Kind::FullDisk, WHERE_IT_HAPPENED, (&event, 0), self.span_ns);
-            } else {
-                let kill = draw(kills, &mut self.rng);
-                self.kill_after(kill, event, 0, self.span_ns);
+            let kill = draw(kills, &mut self.rng);
+            self.kill_after(kill, event, 0, self.span_ns);
+        }
+        for ((step, kind), share) in aims {
+            // Otherwise the first restart would get all faults at frequent steps.
+            let later_ns = ((self.early_ns() - self.span_ns[0]) as f64 * share) as u64;
+            let span_ns = [self.span_ns[0] + later_ns / MILLISECOND * MILLISECOND, self.span_ns[1]];
+            let (event, delay_ns) = self.moment(&step, kind);
+            self.aimed.push((self.strike.len(), (step, kind)));
+            match kind.kills() {
+                true => self.kill_after(kind, event, delay_ns, span_ns),
+                false => self.add_after(kind, WHERE_IT_HAPPENED, (&event, delay_ns), span_ns),
             }
         }
     }
 
-    /// One kill at a call after the other. Stops come between, if the recipe has them, since they leave other files behind. Returns
-    /// for how many kills at rare calls it has left time.
-    pub(super) fn add_calls(&mut self, kills: &[Kind]) -> u64 {
-        let slots = 1 + u64::from(self.recipe.has(style::Trigger::RareCalls));
-        let slot_ns = slots * SLOT_NS.max(self.failover_ns / 2).next_multiple_of(MILLISECOND);
+    /// The event and the delay of a fault of `kind` at `step`.
+    fn moment(&mut self, Step { role, change, next }: &Step, kind: Kind) -> (Cause, u64) {
+        let call = |(name, file): &FileCall, returned| {
+            Cause::Call(Call {
+                name: name.clone(),
+                role: Some(role.clone()),
+                file: Some(file.clone()),
+                returned,
+            })
+        };
+        let Some(next) = next else {
+            return (call(change, true), if self.rng.chance(0.5) { self.soon_ns(512) } else { 0 });
+        };
+        let sequence = Sequence { first: call(change, false), then: call(next, false), within_ns: WITHIN_NS };
+        let tears = kind == Kind::PowerLoss && next.0 == "fsync" && self.rng.chance(0.5);
+        (Cause::Sequence(Box::new(sequence)), if tears { SYNCING_NS } else { 0 })
+    }
+
+    /// One kill at a call after the other. Stops come between, if the recipe has them, since they leave other files behind.
+    pub(super) fn add_calls(&mut self, kills: &[Kind]) {
+        let slot_ns = SLOT_NS.max(self.failover_ns / 2).next_multiple_of(MILLISECOND);
         let [mut at_ns, end_ns] = self.span_ns;
         while at_ns < end_ns {
             let ((role, victim), kill) = (self.victim(at_ns), draw(kills, &mut self.rng));
@@ -122,19 +146,15 @@ impl Faults<'_> {
             }
             at_ns += slot_ns;
         }
-        ((end_ns - self.span_ns[0]) / slot_ns).clamp(4, 16)
     }
 
     /// A time in the first two thirds of the faults' time.
     fn early_ns(&mut self) -> u64 {
         let [start_ns, end_ns] = self.span_ns;
-        self.rng.below(start_ns..end_ns - (end_ns - start_ns) / 3) / MILLISECOND * MILLISECOND
+        start_ns + self.rng.below(0..(end_ns - start_ns) / 3 * 2) / MILLISECOND * MILLISECOND
     }
 
     /// Faults shortly after clients have begun one of their `operations`. A rare one gets as many as a frequent one.
-    ///
-    /// For each, a further fault hits the node that makes or renames a file just then. Few operations do that, and a fault that
-    /// never happens costs nothing.
     pub(super) fn add_at_operations(&mut self, operations: &[String]) {
         let (mut deck, kinds) = (operations.to_vec(), &self.recipe.kinds);
         self.rng.shuffle(&mut deck);
@@ -148,34 +168,11 @@ impl Faults<'_> {
                 [from_ns, self.span_ns[1]],
             );
         }
-        let kinds = self.kinds_of_nodes();
-        for (operation, name) in
-            deck.iter().flat_map(|operation| ["create", "rename"].map(|name| (operation, name)))
-        {
-            let Some(kind) = self.rng.pick(&kinds).copied() else { return };
-            let (from_ns, (role, _)) = (self.early_ns(), self.victim(0));
-            let sequence = Sequence {
-                first: Cause::Mark(operation.clone()),
-                then: self.call(name, &role),
-                within_ns: WORKS_NS,
-            };
-            self.add_after(
-                kind,
-                WHERE_IT_HAPPENED,
-                (&Cause::Sequence(Box::new(sequence)), 0),
-                [from_ns, self.span_ns[1]],
-            );
-        }
-    }
-
-    /// The kinds of the recipe that can hit the node on which something has happened.
-    fn kinds_of_nodes(&self) -> Vec<Kind> {
-        self.recipe.kinds.iter().copied().filter(|kind| !kind.hits_links()).collect()
     }
 
     /// Faults on a node that has just begun to lead.
     pub(super) fn add_at_elections(&mut self) {
-        let kinds = self.kinds_of_nodes();
+        let kinds = Vec::from_iter(self.recipe.kinds.iter().copied().filter(|kind| !kind.hits_links()));
         let roles = Vec::from_iter(self.dense.led().map(|cluster| cluster.roles()));
         for _ in (0..AT_ELECTIONS).filter(|_| !kinds.is_empty()) {
             let Some(roles) = self.rng.pick(&roles).cloned() else { return };

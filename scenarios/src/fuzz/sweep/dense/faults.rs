@@ -3,6 +3,7 @@
 //! A burst waits for an answered request, and is dropped if none comes soon. So faults pause while nothing is answered.
 
 use super::Dense;
+use super::aims::Aim;
 use super::kind::Kind;
 use super::recipe::{Recipe, draw};
 use super::style::{Order, Target, Trigger};
@@ -17,8 +18,8 @@ use sim::rng::Stream;
 const LED_NS: u64 = 3 * SECOND;
 /// Bursts go on without restarts after this many. One restart of a JVM costs as much CPU time as ten other faults.
 const RESTARTS_MOST: u64 = 10;
-/// The kills at rare calls that a walk or bursts get.
-const RARE_KILLS: u64 = 4;
+/// A run has about one fault at a rare step for this many of its beats.
+const BEATS_PER_AIM: u64 = 3;
 /// The share of faults of links that also hit those to a harness's drivers. In the others, a lone member still gets requests.
 const DRIVERS_SHARE: f64 = 0.3;
 /// The fewest restarts of two kinds that have each order of three.
@@ -36,6 +37,8 @@ pub(super) struct Faults<'a> {
     pub(super) failover_ns: u64,
     /// The node of [`Target::Same`], with its role, once it is drawn.
     pub(super) favourite: Option<(String, String)>,
+    /// The indexes of its faults at steps.
+    pub(super) aimed: Vec<(usize, Aim)>,
     /// When its first and its last burst may begin.
     pub(super) span_ns: [u64; 2],
     /// The fact that shows an answer, and its mean distance under this run's load.
@@ -49,7 +52,6 @@ impl Faults<'_> {
     /// Adds all faults. A walk needs `members`, and clients make these `operations`.
     pub(super) fn add_all(&mut self, members: &[String], operations: &[String]) {
         let (recipe, kills) = (self.recipe, self.recipe.kills());
-        let mut rare_kills = RARE_KILLS;
         match (recipe.style.order, &recipe.kinds[..]) {
             (_, []) => {}
             (Order::Relay, [kind]) => self.add_relay(members, *kind),
@@ -57,11 +59,11 @@ impl Faults<'_> {
             (Order::Sequence, [kill, Kind::Stop]) if self.slot_ns() >= 2 * recipe.beat_ns => {
                 self.add_restarts(*kill)
             }
-            (Order::Calls, _) if !kills.is_empty() => rare_kills = self.add_calls(&kills),
+            (Order::Calls, _) if !kills.is_empty() => self.add_calls(&kills),
             _ => self.add_bursts(),
         }
-        if recipe.has(Trigger::RareCalls) || recipe.has(Trigger::CatchUps) {
-            self.add_at_rare_calls(&kills, rare_kills);
+        if recipe.has(Trigger::RareSteps) {
+            self.add_at_rare_steps(&kills, recipe.style.beats / BEATS_PER_AIM);
         }
         if recipe.has(Trigger::Operations) {
             self.add_at_operations(operations);

@@ -1,6 +1,6 @@
 //! The kinds of fault that dense runs draw.
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Kind {
     Crash,
     PowerLoss,

@@ -75,7 +75,7 @@ impl Recipe {
         }
         let moments = self.triggers.iter().map(|trigger| match trigger {
             Trigger::Calls => "system calls",
-            Trigger::RareCalls => "rare calls",
+            Trigger::RareSteps => "rare steps",
             Trigger::Operations => "operations",
             Trigger::Elections => "elections",
             Trigger::CatchUps => "catch-ups",
@@ -91,7 +91,7 @@ impl Recipe {
 /// Whether one of these `kinds` can wait for `trigger`.
 fn has_kind_for(trigger: Trigger, kinds: &[Kind]) -> bool {
     match trigger {
-        Trigger::Calls | Trigger::RareCalls => kinds.iter().any(|kind| kind.kills()),
+        Trigger::Calls | Trigger::RareSteps => kinds.iter().any(|kind| kind.kills()),
         Trigger::Elections => kinds.iter().any(|kind| !kind.hits_links()),
         Trigger::Operations | Trigger::CatchUps => !kinds.is_empty(),
         Trigger::End => true,

@@ -1,8 +1,8 @@
 //! The settings that a dense run draws: its workload, and how its servers are set up.
 //!
-//! A cluster boots once for each set of its servers' settings, with a new seed, and ever more runs share one. One set in three keeps the usual
-//! limits, since a snapshot can also heal a damaged replica. Another gets nearly all small ones, since some code needs several
-//! together. Some sets have a file system that keeps only what POSIX promises, a topic with one replica, or threads that stall.
+//! A cluster boots once for each set of its servers' settings, with a new seed, and ever more runs share one. Every second set gets nearly all
+//! small limits, since some code needs several together. One in four keeps the usual ones, since a snapshot can also heal a damaged
+//! replica. In turn, sets have a file system that keeps only what POSIX promises, a topic with one replica, or threads that stall.
 
 use super::style::{OPENERS, OPERATIONS, OPTIONS, Style};
 use crate::draws::{self, Drawn, Open};
@@ -16,8 +16,9 @@ use sim::stack::{FILE_SYSTEM, Stack, program_roles};
 pub(in crate::fuzz::sweep) const PLAIN: u64 = OPENERS.len() as u64;
 /// The least and the most runs that share the next settings. A boot costs about as much as three of a run's restarts.
 const SHARING: (u64, u64) = (4, 32);
-/// The share of the sets that have each [variation](variations), and stalls.
-const SHARE: f64 = 0.2;
+/// One in this many sets has each [variation](variations), and stalls. Neither divides the length of a round of styles.
+const VARIED: u64 = 5;
+const STALLED: u64 = 7;
 const HURRY: &str = "workload.hurry";
 /// The end of the setting with a role's small limits.
 const LIMITS: &str = ".limits";
@@ -51,16 +52,24 @@ impl Draw<'_> {
     /// Whether its servers' threads may stall. That needs probes from their start on, and more than doubles the cost of a
     /// harness's run, whose drivers set its load.
     pub(super) fn has_stalls(&self) -> bool {
-        self.set.is_some() && !self.system.is_harness() && self.stream("stalls").chance(SHARE)
+        self.set.is_some() && !self.system.is_harness() && self.is_turn_of("stalls", STALLED)
+    }
+
+    /// Whether it is the one in `period` runs or sets that has `name`. A short sweep has few sets, so chance would give that to
+    /// none or to most.
+    fn is_turn_of(&self, name: &str, period: u64) -> bool {
+        let number = self.set.filter(|_| !self.is_late(name)).map_or(self.number, |(_, set)| set);
+        number % period
+            == Stream::named(self.system.plan.seed, &format!("sweep/turn/{name}")).below(0..period)
     }
 
     /// The plan without its faults, and without what `is_avoided`.
     pub(super) fn plan(&self, style: &Style, is_avoided: &dyn Fn(&Drawn) -> bool) -> Plan {
         let (system, mut plan, mut open) = (self.system, self.system.plan.clone(), self.open.clone());
         (open.wide, open.small) = (Vec::from_iter(style.wide.map(str::to_owned)), style.small);
-        let limited = self.set.map(|(set, _)| set % 3).filter(|place| *place != 1);
+        let limited = self.set.map(|(set, _)| set % 4).filter(|place| *place != 1);
         open.choices.retain(|choice| limited.is_some() || self.is_late(draws::name(choice)));
-        if limited == Some(0) {
+        if limited.is_some_and(|place| place % 2 == 0) {
             let limits = open.choices.iter().map(draws::name).filter(|name| name.ends_with(LIMITS));
             open.wide.extend(limits.map(str::to_owned));
         }
@@ -71,7 +80,7 @@ impl Draw<'_> {
         open.draw(&mut plan, self.stack, &|name| self.stream(name), is_avoided);
         for variation in variations(system).into_iter().filter(|_| self.set.is_some() && open.has_load) {
             let Some(drawn) = variation.drawn() else { continue };
-            if self.stream(&drawn.setting).chance(SHARE) && !is_avoided(&drawn) {
+            if self.is_turn_of(&drawn.setting, VARIED) && !is_avoided(&drawn) {
                 variation.apply(&mut plan, self.stack);
             }
         }

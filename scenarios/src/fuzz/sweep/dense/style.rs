@@ -77,11 +77,12 @@ pub(super) enum Target {
 pub(super) enum Trigger {
     /// Kills wait for a system call, also for one of a recovery.
     Calls,
-    RareCalls,
+    /// Kills and full disks wait for [steps that few runs take](super::aims).
+    RareSteps,
     Operations,
     /// A node has just begun to lead.
     Elections,
-    /// A member returns, and is slow while it catches up. That includes its rare calls.
+    /// A member returns, and is slow while it catches up.
     CatchUps,
     /// All nodes lose power in the end.
     End,
@@ -122,7 +123,7 @@ pub(super) const BURSTS: Style = Style {
     targets: &[Target::Any, Target::Any, Target::Same, Target::Same, Target::Leader],
     triggers: &[
         (Trigger::Calls, 0.7),
-        (Trigger::RareCalls, 0.4),
+        (Trigger::RareSteps, 0.7),
         (Trigger::Operations, 1.0),
         (Trigger::Elections, 0.3),
         (Trigger::End, 0.2),
@@ -168,7 +169,7 @@ const WALK: Style = Style {
     order: Order::Walk,
     kinds: Kinds::Drawn { restarts: 0.75, others: &[Pause, Isolate, Isolate], counts: &[0, 0, 1, 2] },
     targets: &[Target::Any],
-    triggers: &[(Trigger::CatchUps, 0.4)],
+    triggers: &[(Trigger::CatchUps, 0.4), (Trigger::RareSteps, 0.8)],
     beats: 18,
     load: Load::PerFailover(1),
     small: Some(WRITES_PER_KEY),
@@ -184,7 +185,7 @@ const ALL: [Style; 10] = [
         turns: [2, 6, 1],
         order: Order::Calls,
         kinds: Kinds::Drawn { restarts: 1.0, others: &[FullDisk], counts: &[0, 1] },
-        triggers: &[(Trigger::RareCalls, 0.5), (Trigger::Operations, 1.0)],
+        triggers: &[(Trigger::RareSteps, 1.0), (Trigger::Operations, 1.0)],
         beats: 32,
         load: Load::Quiet,
         wide: Some(OPERATIONS),
@@ -220,7 +221,7 @@ const ALL: [Style; 10] = [
         name: "relay",
         order: Order::Relay,
         kinds: Kinds::InTurn(&[&[Crash], &[PowerLoss], &[Stop]]),
-        triggers: &[],
+        triggers: &[(Trigger::RareSteps, 0.5)],
         load: Load::PerFailover(3),
         ..WALK
     },
