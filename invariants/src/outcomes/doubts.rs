@@ -1,4 +1,17 @@
 //! The places where only a guess makes an outcome mild or right. A bug looks just the same there, so they are not judged.
+//!
+//! These are such places:
+//!
+//! - Both requests of a race succeed, though the second is refused in serial order, and the stored data is right. A one-time
+//!   token may be used twice, or a second click may do no harm.
+//! - A race adds a further row to a table that is only appended to. That table may be a ledger, or a log.
+//! - After a fault, a table has a second row with other numbers, and no word marks it as failed. It may be a second payment, or
+//!   the record of an attempt.
+//! - A retry after a stored failure leaves a table or a call as no reference does, as with a second debit.
+//! - Since a fault, a field has other values, and each request changes them again. It may be a wrong total, or an average age.
+//! - A column keeps ordinary text as it was sent, but not unusual text. The text may be damaged, or escaped on purpose.
+//! - After a backup is restored, another store still has the ID of a lost row, which a new row gets. The new row may then count
+//!   as already seen.
 
 use super::difference::number;
 use super::evidence::are_other_words;

@@ -1,6 +1,10 @@
 //! The table that grades each difference in a store, a call or a read.
 //!
 //! A rule sees one column, or one whole row or call. So an excuse covers only its own difference.
+//!
+//! A low severity needs evidence that a difference is mild. Suppose an order ends as `paid` in the references. If it stays
+//! `pending` after a fault, the work is stuck, which is of high severity. If it ends as `failed`, the application has given it
+//! up. That excuses the missing work, but wouldn't excuse a second debit.
 
 use super::difference::{Delta, Mismatch, Value};
 use super::evidence::{Evidence, are_other_words};

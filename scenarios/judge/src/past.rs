@@ -1,4 +1,12 @@
 //! The dates at which a system writes its old data. Its clocks are set back, so no time has to pass.
+//!
+//! These questions have a past or a future:
+//!
+//! - After poison that the application has stored, each schedule fires twice.
+//! - An interrupted start meets entities that are 400, 20 and 2 days old, and safely on disk. Power is also cut 12 s after the
+//!   start.
+//! - A crash or power loss under load meets writes that the disk has had for 40 s.
+//! - A rehearsal meets rows that are 400, 20 and 2 days old, and each schedule then fires twice, with both versions.
 
 use crate::observe::Application;
 use std::time::Duration;

@@ -1,4 +1,6 @@
 //! Answers one question: makes its trial, repeats it from old to old if it fails, and gives its verdict.
+//!
+//! The repeat is a control, with the same pace and time of day. What fails there too isn't judged.
 
 use super::acceptance::{self, AcceptLines, Accepted};
 use super::noise::Noises;

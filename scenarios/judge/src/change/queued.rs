@@ -1,4 +1,6 @@
 //! Which requests leave their jobs in the queue for the new version. No worker runs meanwhile, so none of them may need a job's result.
+//!
+//! The result names any kind of job that this leaves out.
 
 use super::outcome::{Outcome, effects};
 use super::rig::Rig;

@@ -1,4 +1,13 @@
 //! What each version makes of a recording when it is alone, and all in which a pass differs from that.
+//!
+//! A stage is compared with both versions by these rules:
+//!
+//! - Where both versions give the same value alone, a stage must give it too, entry by entry. Where they differ, the value of
+//!   either version passes, and any third value warns.
+//! - Rows with a sent value are compared before and after each step of the rollout, in the columns on which both versions
+//!   agree. If such rows only get other keys, that warns.
+//! - If rows without a sent value get lost, that warns. It fails if a new installation has those rows, as it has seed data.
+//! - If a write fails, the later requests that don't depend on it are still judged.
 
 use super::oracle::{Flaw, Places, References};
 use super::outcome::{Attempt, Outcome, answer_view, call_names, calls_view};

@@ -1,4 +1,9 @@
 //! A poison client: sends each damaged form of a request, and judges what that does to others.
+//!
+//! Each field is sent empty, missing, of another type, too long, out of range, with a line break or a null byte, and cut short.
+//! Fields also get values that are valid but unusual: large numbers, long texts and lists, deep nesting, and names of things
+//! that don't exist. Two IDs of one table are made equal, and are swapped, which may make a cycle. Reads are sent with other
+//! methods and headers.
 
 mod contrast;
 mod culprit;

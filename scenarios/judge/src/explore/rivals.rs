@@ -1,4 +1,7 @@
 //! Chooses the scenes of a race: which requests meet, with which values, and in which state.
+//!
+//! To race for the last item in stock, a request is repeated until it is refused. The race then begins in the state in which it
+//! worked for the last time.
 
 use super::races::Worst;
 use super::scene::{Actor, Order, Scene};

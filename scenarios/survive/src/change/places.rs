@@ -1,4 +1,8 @@
 //! The lines behind a finding: that of the change, and that of the code which fails. No verdict depends on them.
+//!
+//! A finding quotes a changed line only if there is evidence against it: its statement fails, the stack trace or the error
+//! points to it, or it names the lost column. If only one line has changed, the finding quotes that one. If only settings have
+//! changed, the failing stage runs again with some of them set back, until the one that causes the failure is found.
 
 use crate::logs::short;
 use crate::story::{Kind, Location, Step, Weight};

@@ -10,6 +10,10 @@
 //! - A database's power loss is skipped if both versions sync their commits alike.
 //! - The stop of a service during a request is skipped if no changed function runs at a start, where programs set up their
 //!   shutdown.
+//!
+//! Changed code gets races, crashes, piles, poison and failing calls, in the operations that run it. A setting, an image, or
+//! code that isn't traced gets those in all operations, and also the conditions of production, stops, and failing dependencies
+//! under load. A store's setting adds power losses, and a service's `restart` policy adds crashes.
 
 use super::Order;
 use super::operations::Operations;

@@ -7,6 +7,8 @@
 //! Harm is compared by table, column and operation, and for each order of a race's calls that does harm. So a race that the old
 //! version has too doesn't hide a new one. Two server errors in a race count as different harms only if the held call and the
 //! logged error both differ.
+//!
+//! Harm under load counts only if the new version has it on three seeds, and the old version on none of them.
 
 use super::operations::Operations;
 use crate::answer::{Answer, Broken, Served};
