@@ -1,5 +1,8 @@
 //! Gives a plan what the fault `stall` needs from the start of its nodes. So a run is the same with and without the fault, until
 //! that begins.
+//!
+//! In a suite, stalls begin anew with each test. On half of the seeds with stalls, one stall of a test may last for
+//! `longest-pause`, and a program that has only one thread gets pauses instead.
 
 use crate::error::ScenarioError;
 use sim::fault::stalls::{KEY, MODES};

@@ -3,6 +3,16 @@
 //! To find a cause, hogwash makes at most 70 runs for each kind of seed, within a minute. Computing takes no time in the
 //! simulation, so a moment is enough for a race. A stall that must be longer waits for a timer, and means a slow machine.
 //! If a test fails in several ways, what needs no delay comes first, then a race, and then a slow machine.
+//!
+//! The cause follows from what the test needs:
+//!
+//! - It is a race if the test fails with stalls of 0.5 ms or less, or fails without any and passes on four seeds with such a
+//!   stall.
+//! - It is chance if the test fails without any stall in another way.
+//! - It is a slow machine if the test needs a pause, a longer stall, or many that add up to 5 ms.
+//!
+//! Several brief stalls count as one long stall if only their sum matters. If no pause has failed the test, and it needs no
+//! stall over 25 ms, up to 48 other seeds are searched for a race before a slow machine is blamed.
 #![expect(clippy::disallowed_types, reason = "the search has a time limit")]
 
 use super::trial::{Bench, Held, TestEnd, Trial};
