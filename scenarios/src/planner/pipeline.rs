@@ -1,6 +1,4 @@
 //! Completes the plan of a pipeline: the faults and troubles of its seed, its second consumers, and the [boot](sim::boot) that its seeds share.
-//!
-//! Every other fault follows the previous one at once, and so meets a consumer that is catching up.
 
 use crate::stratified;
 use invariants::messages::{AUTO, POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, TAKE_TURNS, second_of};
