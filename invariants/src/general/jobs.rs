@@ -1,4 +1,9 @@
 //! `jobs`: an acknowledged job gets done, as its client or its worker sees it. Where a queue records its log, `delivery` judges.
+//!
+//! If a job isn't done after 10 s without faults, or after twice the slowest job's time, it counts as lost, unless a backlog of
+//! jobs is still shrinking. A run waits for open jobs for up to its `drain`, as long as a program that has reported a job's end
+//! still runs. Before it calls a job lost, it waits three times as long again, and at least two minutes. A job that is done in
+//! that time is reported as `late`.
 
 use super::late;
 use crate::ids::IdSet;
