@@ -15,6 +15,14 @@ pub fn fault_in(plan: &Plan, fault: &Fault) -> String {
     sentence(fault, &by_role(plan, &fault.inject)) + &purpose(plan, fault).unwrap_or_default()
 }
 
+/// As [`fault_in`], for a sentence that says when it began.
+pub(crate) fn begun_fault(plan: &Plan, fault: &Fault) -> String {
+    let length_ns =
+        fault.after.as_ref().map_or(fault.end_ns.saturating_sub(fault.start_ns), |after| after.length_ns);
+    let what = action(fault, &by_role(plan, &fault.inject));
+    format!("{what} for {}{}", duration(length_ns), purpose(plan, fault).unwrap_or_default())
+}
+
 /// The number of `faults`, and of each kind: `3 faults (2 crash, 1 cut)`.
 pub fn kinds<'a>(faults: impl IntoIterator<Item = &'a Fault>) -> String {
     let mut kinds: BTreeMap<&str, u64> = BTreeMap::new();
@@ -66,8 +74,8 @@ fn by_role(plan: &Plan, inject: &Inject) -> Inject {
     inject_of(kind.word, fields)
 }
 
-/// What `fault` does, in the words of `inject`.
-fn sentence(fault: &Fault, inject: &Inject) -> String {
+/// What `fault` does, in the words of `inject`, and through which shared cause.
+fn action(fault: &Fault, inject: &Inject) -> String {
     let they_share = match fault.inject.links() {
         _ if sharers(&fault.inject) < 2 => "",
         // Not those at the other end.
@@ -75,9 +83,14 @@ fn sentence(fault: &Fault, inject: &Inject) -> String {
         None => "they share ",
     };
     let shared = fault.shared.as_ref().map_or(String::new(), |domain| format!(" ({they_share}{domain})"));
-    let what = inject.describe();
+    inject.describe() + &shared
+}
+
+/// The same with its time.
+fn sentence(fault: &Fault, inject: &Inject) -> String {
+    let what = action(fault, inject);
     match &fault.after {
-        None => format!("{what}{shared} from {} to {}", duration(fault.start_ns), duration(fault.end_ns)),
+        None => format!("{what} from {} to {}", duration(fault.start_ns), duration(fault.end_ns)),
         Some(after) => {
             let length = duration(after.length_ns);
             let when = match after.delay_ns {
@@ -85,7 +98,7 @@ fn sentence(fault: &Fault, inject: &Inject) -> String {
                 delay_ns => format!("{} after", duration(delay_ns)),
             };
             // Only a run has its time. The window in which it may start would read like one.
-            format!("{what}{shared} for {length}, {when} {}", Trigger::from(&after.event).describe())
+            format!("{what} for {length}, {when} {}", Trigger::from(&after.event).describe())
         }
     }
 }

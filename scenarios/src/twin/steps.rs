@@ -45,7 +45,7 @@ pub(super) fn last(plan: &Plan, events: &[Event], until_ns: u64) -> Vec<Edit> {
         let names = nodes.iter().filter_map(|node| Some(plan.nodes.get(node.0 as usize)?.name.clone()));
         let (index, nodes) = (*fault as usize, names.collect());
         let step =
-            Step { at_ns: event.at_ns, what: describe::fault_in(plan, plan.faults.get(index)?), nodes };
+            Step { at_ns: event.at_ns, what: describe::begun_fault(plan, plan.faults.get(index)?), nodes };
         Some(Edit { step, place: Place::Fault(index) })
     };
     let requests = requests(plan).map(|request| Edit {
