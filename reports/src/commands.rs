@@ -61,7 +61,7 @@ use clap::CommandFactory;
 
 pub(crate) fn run(program: &Program, verb: Option<Verb>) -> Result<Exit> {
     #[cfg(not(live))]
-    let verb = verb.map(|verb| set::joined(verb, program.stack.as_ref()));
+    let verb = verb.map(|verb| set::joined(verb, program.stack.as_ref())).transpose()?;
     match verb {
         #[cfg(not(live))]
         None if program.stack.name() == scenarios::library::BUILT_IN_FOR => demo::demo(program),

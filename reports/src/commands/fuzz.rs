@@ -9,6 +9,7 @@ mod suite;
 
 pub(crate) use suite::move_store;
 
+use super::set;
 use crate::batch::selection::{self, Selection};
 use crate::batch::{exercised, remote};
 use crate::cli::FuzzArgs;
@@ -48,7 +49,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     let shrink_for = causes::time(arguments)?;
     let started = started(arguments, &selection)?;
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;
-    show_software(program, &batch)?;
+    show_software(program, &batch, arguments.sweep)?;
     if let Some(url) = &arguments.publish {
         remote::fetch(url, &program.common.store)?;
     }
@@ -107,12 +108,15 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
 }
 
 /// Says what the systems of the batch are taken for, and which versions of known products they run. Drawn limits are in each run's own summary.
-fn show_software(program: &Program, batch: &Batch) -> Result<()> {
+fn show_software(program: &Program, batch: &Batch, is_sweep: bool) -> Result<()> {
     let stack = program.stack.as_ref();
     for Target { scenario, variant } in &batch.targets {
         let Ok(mut plan) = planner::plan(scenario, stack, variant.as_deref(), 0, &batch.overrides) else {
             continue;
         };
+        if !is_sweep {
+            set::warn_without_sweep(&plan);
+        }
         let is_given = |name: &String| {
             scenario.settings.contains_key(name) || batch.overrides.iter().any(|(key, _)| key == name)
         };
@@ -166,7 +170,8 @@ fn started(arguments: &FuzzArgs, selection: &Selection) -> Result<Started> {
     let seed_of_commit = arguments.seed_from_commit.as_deref().map(fuzz::seed_of_commit);
     Ok(Started {
         files: selection.files.clone(),
-        set: arguments.overrides(),
+        // The commands that repeat single runs refuse that setting.
+        set: arguments.overrides().into_iter().filter(|(name, _)| name != set::OF_SWEEPS).collect(),
         seed_of_commit: seed_of_commit.transpose().map_err(anyhow::Error::msg)?,
         commit: reproduce::commit().map(str::to_owned),
         open: selection.scenarios.iter().flat_map(|one| &one.faults).any(|fault| fault.harm.kind().is_none()),

@@ -21,6 +21,7 @@ use invariants::{Verdict, recovers};
 use programs::costs::Meter;
 use scenarios::runner::{LawReport, Options, RunReport, Until};
 use scenarios::sandbox::{self, Budget, Cut};
+use scenarios::scenario::Scenario;
 use scenarios::{ScenarioError, library, planner, runner};
 use serde_json::json;
 use sim::duration_text::readable;
@@ -38,10 +39,7 @@ pub(crate) fn run(program: &Program, arguments: &RunArgs) -> Result<Exit> {
         eprintln!("note: {note}");
     }
     let is_compose = compose::is_file(&arguments.scenario);
-    let scenario = match is_compose {
-        true => compose::scenario(program, &arguments.scenario, compose::Faults::All)?,
-        false => library::find(&arguments.scenario, program.stack.as_ref())?,
-    };
+    let scenario = scenario(program, &arguments.scenario)?;
     crate::needs::require([&scenario])?;
     let variant = arguments.variant.as_deref();
     let mut overrides = crate::cli::runs::overrides(&arguments.set, arguments.errors_for);
@@ -52,6 +50,7 @@ pub(crate) fn run(program: &Program, arguments: &RunArgs) -> Result<Exit> {
     }
     let plan = planner::plan(&scenario, program.stack.as_ref(), variant, arguments.seed, &overrides)?;
     crate::run::software::check_release(program, &plan)?;
+    super::set::warn_without_sweep(&plan);
     let until = if arguments.until_broken { Until::AnyBroken } else { Until::Ended };
     let run = |plan: &Plan| Watched::run(program, plan, arguments.check_determinism, until, Some(&stop));
     let mut watched = run(&plan)?;
@@ -90,6 +89,14 @@ pub(crate) fn run(program: &Program, arguments: &RunArgs) -> Result<Exit> {
     }
     show::ways_out(program, report, &reproduce);
     Ok(show::exit(report, &watched.happened, arguments.strict))
+}
+
+/// The scenario that `word` names: a compose file, a scenario's file, or a built-in one.
+pub(super) fn scenario(program: &Program, word: &str) -> Result<Scenario> {
+    if compose::is_file(word) {
+        return compose::scenario(program, word, compose::Faults::All);
+    }
+    Ok(library::find(word, program.stack.as_ref())?)
 }
 
 /// The ledger, computed from the history if that could be stored.

@@ -1,7 +1,12 @@
-//! What it means to give `--set` twice for one key.
+//! The flag `--set`: which commands take a key, and what it means to give one twice.
 
 use crate::cli::Verb;
+use anyhow::{Result, bail};
+use sim::plan::Plan;
 use sim::stack::{SettingKind, Stack};
+
+/// The setting that only a sweep reads.
+pub(super) const OF_SWEEPS: &str = "workload.skip-styles";
 
 /// The keys of a role that are lists or maps, with a space between their items.
 const LISTS: [&str; 12] = [
@@ -20,7 +25,11 @@ const LISTS: [&str; 12] = [
 ];
 
 /// `verb` with one value for each key of `--set`.
-pub(super) fn joined(mut verb: Verb, stack: &dyn Stack) -> Verb {
+///
+/// # Errors
+/// If it would ignore one.
+pub(super) fn joined(mut verb: Verb, stack: &dyn Stack) -> Result<Verb> {
+    let is_sweep = matches!(&verb, Verb::Fuzz(arguments) if arguments.sweep);
     let set = match &mut verb {
         Verb::Run(arguments) => &mut arguments.set,
         Verb::Replay(arguments) => &mut arguments.set,
@@ -28,12 +37,22 @@ pub(super) fn joined(mut verb: Verb, stack: &dyn Stack) -> Verb {
         Verb::Shrink(arguments) => &mut arguments.set,
         Verb::Application(application) => match super::applications::overrides(application) {
             Some(set) => set,
-            None => return verb,
+            None => return Ok(verb),
         },
-        _ => return verb,
+        _ => return Ok(verb),
     };
+    if !is_sweep && set.iter().any(|(name, _)| name == OF_SWEEPS) {
+        bail!("`--set {OF_SWEEPS}` needs `fuzz --sweep`, since only a sweep has dense runs");
+    }
     *set = join(set, stack);
-    verb
+    Ok(verb)
+}
+
+/// Says so if the scenario of `plan` has that setting. It isn't refused, since a sweep prints commands that run its scenario.
+pub(super) fn warn_without_sweep(plan: &Plan) {
+    if plan.settings.get(OF_SWEEPS).is_some_and(|styles| !styles.is_empty()) {
+        eprintln!("warning: `{OF_SWEEPS}` in {} has no effect without `fuzz --sweep`", plan.scenario);
+    }
 }
 
 /// Lists add up, and otherwise the last value counts. Another text may be meant as a list too, so a note says that it is replaced.

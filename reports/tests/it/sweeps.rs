@@ -428,6 +428,26 @@ fn each_dense_run_prints_its_recipe_and_a_style_can_be_switched_off() {
 }
 
 #[test]
+fn only_a_sweep_takes_styles_to_switch_off() {
+    needs_programs!();
+    let (folder, flag) = (Folder::new("fail always", ""), "--set workload.skip-styles=walk");
+    for command in ["run", "fuzz", "shrink", "survive"] {
+        let (code, text) = folder.hogwash(&format!("{command} x.toml {flag}"));
+        assert!(code == 2 && text.contains("needs `fuzz --sweep`"), "{command}: {text}");
+    }
+    let (code, text) = folder.hogwash(&format!("fuzz x.toml --sweep --jobs 1 {flag}"));
+    let again = text.lines().find_map(|line| line.split_once("Reproduce with: ")?.1.split_once(' '));
+    assert_eq!((code, folder.hogwash(again.expect(&text).1).0), (1, 1), "{text}");
+    let folder = Folder::new("fail always", "[workload]\nskip-styles = 'walk'");
+    for (command, warns) in
+        [("run x.toml", true), ("fuzz x.toml --seeds 1", true), ("fuzz x.toml --sweep", false)]
+    {
+        let (code, text) = folder.hogwash(command);
+        assert_eq!((code, text.contains("has no effect without `fuzz --sweep`")), (1, warns), "{text}");
+    }
+}
+
+#[test]
 fn a_style_that_does_not_exist_can_not_be_switched_off() {
     needs_programs!();
     let (code, text) = Folder::new("", "").hogwash("fuzz x.toml --sweep --set workload.skip-styles=wlak");
