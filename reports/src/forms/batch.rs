@@ -293,19 +293,12 @@ impl<'a> Batch<'a> {
             lines.push(format!("{word} {}: {}", one.target, one.headline(&self.seeds(one))));
             let message = one.message.lines().skip(usize::from(one.laws.is_empty()));
             lines.extend(message.map(|line| format!("     {}", brief(line))));
+            lines.extend(one.leads.iter().map(|lead| format!("     {lead}")));
+            lines.extend(self.shrink(one).map(|command| format!("     Next: {command}")));
             lines.extend(one.story.iter().map(|line| format!("     {line}")));
             lines.extend(one.cause.iter().map(|cause| format!("     {cause}")));
-            lines.extend(one.leads.iter().map(|lead| format!("     {lead}")));
             lines.extend(one.outage.map(|outage| format!("     outage: {outage}")));
             lines.extend(one.which().map(|seeds| format!("     {seeds}")));
-            if one.cause.len() > 1 && !one.is_error {
-                let run = ["run", "replay"]
-                    .iter()
-                    .find_map(|verb| one.reproduce.strip_prefix(&format!("{} {verb} ", self.call)));
-                lines.extend(
-                    run.map(|run| format!("     Find the faults that it needs: {} shrink {run}", self.call)),
-                );
-            }
             lines.push(format!("     Reproduce with: {}", one.reproduce));
             lines.extend(one.page.iter().map(|page| format!("     Page: {page}")));
         }
@@ -320,6 +313,13 @@ impl<'a> Batch<'a> {
             lines.push(format!("FAIL {}: {}", plain(target), missing(target, law)));
         }
         lines.iter().map(|line| harmless(line)).collect()
+    }
+
+    /// The command that finds what the violation of `one` needs.
+    fn shrink(&self, one: &Failure) -> Option<String> {
+        let (verb, run) = one.reproduce.strip_prefix(&self.call)?.trim_start().split_once(' ')?;
+        (["run", "replay"].contains(&verb) && !one.laws.is_empty())
+            .then(|| format!("{} shrink {run}", self.call))
     }
 
     /// Number of affected seeds, and of all.

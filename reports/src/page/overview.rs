@@ -107,8 +107,16 @@ pub(super) fn draw(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
 fn end_ns(page: &Page<'_>, data: &Data<'_>, requests: &Requests) -> u64 {
     let failed = requests.failures(0, u64::MAX).map(|failed| failed.sent_ns).last();
     let exits = page.happened.exits.all().iter().map(|exit| exit.at_ns);
-    let last_ns = exits.chain(failed).fold(data.duration_ns, u64::max);
+    let last_ns = exits.chain(failed).fold(completed_ns(page).unwrap_or(data.duration_ns), u64::max);
     if data.end_ns > last_ns.saturating_mul(2) { last_ns + last_ns / 4 } else { data.end_ns }.max(BARS)
+}
+
+/// When the last program ended, if all end once their work is done, as tests do.
+fn completed_ns(page: &Page<'_>) -> Option<u64> {
+    let ends = page.run.events().filter(|event| matches!(event.fact, Fact::Complete {}));
+    let ends = BTreeMap::from_iter(ends.map(|event| (event.node, event.at_ns)));
+    let mut programs = (0..).zip(&page.run.plan.nodes).filter(|(_, node)| !node.is_client());
+    ends.values().copied().max().filter(|_| programs.all(|(index, _)| ends.contains_key(&NodeIndex(index))))
 }
 
 /// A row for each kind of fault.

@@ -13,16 +13,18 @@ use super::sign::SIGNS;
 use super::story::Story;
 use super::{Page, overview, picture};
 use crate::run::analysis::{Analysis, Subject, Topic};
+use crate::run::cause;
+use crate::run::failures::{self, Failure};
 use crate::run::path::{self, Path};
 use crate::run::requests::brings_own_clients;
 use crate::run::words::{self, brief, moment};
-use crate::run::{cause, failures};
 use crate::survive::diagram;
 use render::markup::Markup;
 use sim::history::Id;
 use sim::plan::Arrivals;
 use sim::text::counted;
 use sim::text::length;
+use std::collections::BTreeSet;
 use std::fmt::Display;
 
 /// Maximum number of requests with a story.
@@ -32,7 +34,12 @@ pub(super) fn write(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
     let ids = requests(page, data);
     let ways = ways(page, data, &ids);
     let (hops, paths) = ways.as_ref().map_or((&[][..], &[][..]), |(hops, paths)| (hops, paths));
-    let subject = Subject { call: page.call.clone(), paths, ..Subject::of(page.run, &page.happened) };
+    let subject = Subject {
+        call: page.call.clone(),
+        paths,
+        broken: data.broken.clone(),
+        ..Subject::of(page.run, &page.happened)
+    };
     let found = crate::run::analyses::of(&subject);
     markup.element("header", &[], |markup| header(page, data, &found, markup));
     markup.element("main", &[], |markup| {
@@ -90,21 +97,7 @@ fn header(page: &Page<'_>, data: &Data<'_>, found: &[Analysis], markup: &mut Mar
     if let Some(outage) = page.run.capsule.outage.filter(|_| broken) {
         markup.leaf("p", &[("class", &"lead")], format!("An outage of {outage}."));
     }
-    markup.element("ul", &[("class", &"violations")], |markup| {
-        for failure in failures::group(&data.broken, &page.happened, data.programs) {
-            markup.element("li", &[], |markup| {
-                markup.leaf("strong", &[], &failure.root.invariant);
-                markup.prose(&format!(
-                    " at {}: {}",
-                    moment(failure.root.at_ns),
-                    brief(&failure.root.message)
-                ));
-                if let Some(echo) = failure.echo() {
-                    markup.element("small", &[], |markup| markup.prose(&echo));
-                }
-            });
-        }
-    });
+    violations(page, data, markup);
     if broken && data.laws.iter().all(|law| law.violations.is_empty() || law.expected.contains(law.verdict)) {
         let text = match data.variant {
             Some(_) => "The scenario expects this: a safeguard is off, to show what it was for.",
@@ -118,6 +111,34 @@ fn header(page: &Page<'_>, data: &Data<'_>, found: &[Analysis], markup: &mut Mar
             command("Minimize:", "shrink", &page.shrink, markup);
         }
     });
+}
+
+/// The first failure of each law. Its others are about other keys and messages than the headline, so they are folded.
+fn violations(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
+    let list = |some: &[Failure<'_>], markup: &mut Markup| {
+        markup.element("ul", &[("class", &"violations")], |markup| {
+            for failure in some {
+                markup.element("li", &[], |markup| violation(failure, markup));
+            }
+        });
+    };
+    let (all, mut laws) = (failures::group(&data.broken, &page.happened, data.programs), BTreeSet::new());
+    let (first, others): (Vec<_>, Vec<_>) = all.into_iter().partition(|one| laws.insert(&one.root.invariant));
+    list(&first, markup);
+    if !others.is_empty() {
+        markup.element("details", &[], |markup| {
+            markup.leaf("summary", &[], counted(others.len(), "more violation"));
+            list(&others, markup);
+        });
+    }
+}
+
+fn violation(failure: &Failure<'_>, markup: &mut Markup) {
+    markup.leaf("strong", &[], &failure.root.invariant);
+    markup.prose(&format!(" at {}: {}", moment(failure.root.at_ns), brief(&failure.root.message)));
+    if let Some(echo) = failure.echo() {
+        markup.element("small", &[], |markup| markup.prose(&echo));
+    }
 }
 
 fn command(label: &str, id: &str, command: &str, markup: &mut Markup) {
@@ -218,7 +239,7 @@ fn load(page: &Page<'_>, markup: &mut Markup) {
 pub(super) fn requests(page: &Page<'_>, data: &Data<'_>) -> Vec<Id> {
     let violations = || data.laws.iter().flat_map(|law| &law.violations);
     let slowest = violations().next().is_none();
-    let mut ids = Vec::from_iter(data.messages.lost().take(1).map(|lost| lost.id));
+    let mut ids = Vec::from_iter(data.messages.shown(&data.broken).map(|lost| lost.id));
     ids.extend(data.lost_writes.iter().map(|lost| lost.id));
     ids.extend(data.outage.map(|(_, id)| id));
     // The path of a lost write has the read that shows its loss.

@@ -4,8 +4,8 @@ use super::analysis::{Analysis, Subject};
 use super::happened::Happened;
 use super::past::PastRun;
 use super::{
-    calls, cause, clues, damage, exits, likely, lost, messages, software, stalls, system, troubles, twin,
-    unmodelled, unsynced,
+    calls, cause, clues, damage, exits, flake, likely, lost, messages, software, stalls, suspects, system,
+    troubles, twin, unmodelled, unsynced,
 };
 
 /// Within a topic, they are shown in this order.
@@ -22,7 +22,9 @@ const ALL: &[fn(&Subject<'_>) -> Analysis] = &[
     cause::pushed,
     cause::power,
     stalls::analysis,
+    flake::analysis,
     likely::analysis,
+    suspects::analysis,
     unsynced::analysis,
     clues::analysis,
     calls::analysis,

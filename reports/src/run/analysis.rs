@@ -131,6 +131,9 @@ pub(crate) struct Analysis {
     pub(crate) summary: Vec<Line>,
     /// Its section on the page, which `-v` prints too.
     pub(crate) details: Vec<Block>,
+    /// Whether other outputs leave out its summary, since other analyses say the same there.
+    #[serde(skip)]
+    pub(crate) is_only_summary: bool,
     /// Fields of the run's JSON line.
     #[serde(skip)]
     pub(crate) fields: Map<String, Value>,
@@ -196,7 +199,7 @@ impl Analysis {
     /// An analysis that has found nothing yet, which no output shows.
     pub(crate) fn new(id: &'static str, topic: Topic, title: impl Into<String>) -> Self {
         let (summary, details, fields) = Default::default();
-        Self { id, topic, title: title.into(), lead: None, summary, details, fields }
+        Self { id, topic, title: title.into(), lead: None, summary, details, is_only_summary: false, fields }
     }
 
     /// Adds a line to the summary.
@@ -216,12 +219,12 @@ impl Analysis {
 
     /// Whether it has nothing to tell a reader.
     pub(crate) fn is_empty(&self) -> bool {
-        self.lead.is_none() && self.summary.is_empty() && self.details.is_empty()
+        self.is_only_summary || self.lead.is_none() && self.summary.is_empty() && self.details.is_empty()
     }
 
     /// What a report shows below the lead: the details, or the summary if that is all there is.
     pub(crate) fn body(&self) -> Vec<Block> {
-        if self.lead.is_some() || !self.details.is_empty() {
+        if self.lead.is_some() || !self.details.is_empty() || self.is_only_summary {
             return self.details.clone();
         }
         let labels = self.summary.iter().map(|line| line.label);

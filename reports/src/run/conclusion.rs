@@ -5,7 +5,7 @@ use crate::run::happened::Happened;
 use crate::run::measures::Figures;
 use crate::run::sharing::Sharing;
 use crate::run::words::brief;
-use crate::run::{damage, exits, failures};
+use crate::run::{damage, exits, failures, likely};
 use invariants::tolerances::UNANSWERED_NS;
 use invariants::{Verdict, messages, processes};
 use render::figures::rough;
@@ -288,8 +288,9 @@ fn broken(report: &RunReport, happened: &Happened, ranked: &[Broken]) -> Vec<Str
 
 /// The faults, those that did the damage first.
 fn faults(run: &Subject<'_>) -> Vec<String> {
-    let (plan, happened, damage) = (run.plan, run.happened, damage::first(run));
-    let faults = happened.faults_after(plan, damage.as_ref().map_or(&[], |damage| &damage.faults));
+    let (plan, happened) = (run.plan, run.happened);
+    let first = damage::first(run).map(|damage| damage.faults).or_else(|| Some(likely::first(run)?.faults));
+    let faults = happened.faults_after(plan, &first.unwrap_or_default());
     let mut lines: Vec<String> = Vec::new();
     for (index, fault) in faults.iter().enumerate() {
         let fault = lines_of("fault", fault);

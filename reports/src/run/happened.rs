@@ -1,6 +1,7 @@
 //! What really happened in a run: faults that took effect, versions that nodes ran, and lost requests.
 
 use crate::run::loss::{self, Confirmations};
+use crate::run::messages::Hops;
 use invariants::outage::Outage;
 use invariants::processes::Exit;
 use review::harm;
@@ -61,6 +62,9 @@ pub(crate) struct Happened {
     pub(crate) exits: invariants::processes::Exits,
     /// The events about messages.
     pub(crate) messages: Vec<Event>,
+    pub(crate) hops: Hops,
+    /// Whether hogwash's clients may have aimed faults of their own, which the plan doesn't list.
+    pub(crate) has_own_faults: bool,
 }
 
 /// When and where a fault took effect.
@@ -112,6 +116,11 @@ impl Happened {
         self.timeline.observe(event);
         self.minorities.observe(event);
         self.exits.observe(event);
+        self.hops.hear(&event.fact);
+        self.has_own_faults |= matches!(
+            event.fact,
+            Fact::Round { .. } | Fact::Strike { .. } | Fact::Compare { .. } | Fact::Flow { .. }
+        );
         self.messages.extend(loss::is_about_messages(&event.fact).then(|| event.clone()));
         match &event.fact {
             Fact::Poison { request } => self.poison.push((event.at_ns, request.clone())),

@@ -1,8 +1,9 @@
 //! The fault that most likely caused a violation. That it was in the run is no evidence: the history must tie the damage to it.
 //!
-//! There are three ties:
+//! There are four ties:
 //!
 //! - Most lost messages were the last to be confirmed before the fault, or were confirmed during it.
+//! - One of the team's own messages was on its way during the fault, or less than a second before it.
 //! - A write was there before the fault, and was missing after it.
 //! - A program ran until the fault ended it, and exits within 30 s of its restart.
 
@@ -10,7 +11,7 @@ use super::analysis::{Analysis, Subject, Topic};
 use super::failures::{self, Failure};
 use super::happened::{Happened, Struck};
 use super::loss::Confirmations;
-use invariants::{delivery, linearizable, processes, store};
+use invariants::{delivery, linearizable, messages, processes, store};
 use scenarios::store::Broken;
 use serde_json::json;
 use sim::duration_text::readable;
@@ -37,15 +38,18 @@ pub(crate) struct Likely {
 impl Likely {
     /// The faults and the evidence.
     fn sentence(&self, plan: &Plan, happened: &Happened) -> String {
-        let names =
-            self.faults.iter().filter_map(|index| Some(format!("`{}`", plan.faults.get(*index)?.name)));
-        let what = match self.faults[..] {
-            [only] => happened.fault_in_brief(plan, only).map(|what| format!(" ({what})")),
-            _ => None,
-        };
-        let names = Vec::from_iter(names).join(" or ");
-        format!("the fault {names}{}, since {}", what.unwrap_or_default(), self.evidence)
+        format!("{}, since {}", named(plan, happened, &self.faults), self.evidence)
     }
+}
+
+/// The names of `faults`, and what it did if there is one.
+pub(super) fn named(plan: &Plan, happened: &Happened, faults: &[usize]) -> String {
+    let names = faults.iter().filter_map(|index| Some(format!("`{}`", plan.faults.get(*index)?.name)));
+    let what = match faults {
+        [only] => happened.fault_in_brief(plan, *only).map(|what| format!(" ({what})")),
+        _ => None,
+    };
+    format!("the fault {}{}", Vec::from_iter(names).join(" or "), what.unwrap_or_default())
 }
 
 pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
@@ -76,11 +80,18 @@ pub(super) fn first(run: &Subject<'_>) -> Option<Likely> {
 
 /// The likely cause of `broken`, in a run of programs.
 fn of(plan: &Plan, happened: &Happened, broken: &Broken) -> Option<Likely> {
-    let (law, messages) = (broken.invariant.as_str(), happened.confirmations(plan));
+    let (law, confirmed) = (broken.invariant.as_str(), happened.confirmations(plan));
     if !plan.is_programs() {
         None
-    } else if law == delivery::LAW.name && broken.ids.iter().any(|id| messages.find_lost(*id).is_some()) {
-        of_messages(happened, &messages)
+    } else if law == delivery::LAW.name && broken.ids.iter().any(|id| confirmed.find_lost(*id).is_some()) {
+        // If a queue stays idle through several faults, the one that follows directly counts.
+        [u64::MAX, DIRECTLY_NS].into_iter().find_map(|within_ns| of_messages(happened, &confirmed, within_ns))
+    } else if law == messages::LAW.name {
+        let hops = happened.hops.times(broken)?;
+        let is_near =
+            |fault: &Struck<'_>| hops.iter().any(|at_ns| fault.overlaps(*at_ns, at_ns + DIRECTLY_NS));
+        let evidence = format!("no other came within {} of a hop of that message", readable(DIRECTLY_NS));
+        Some(Likely { faults: alone(happened.struck().filter(is_near))?, evidence, node: None })
     } else if [store::LAW.name, linearizable::LAW.name].contains(&law) {
         let damage = happened.dated(broken, None)?;
         let [from, to] = [damage.from_ns, damage.to_ns].map(readable);
@@ -103,8 +114,8 @@ fn alone<'a>(faults: impl Iterator<Item = Struck<'a>>) -> Option<Vec<usize>> {
 }
 
 /// A fault takes the messages that were confirmed last before it, or during it. So each series of lost messages points to the faults
-/// between its end and the next message that is kept.
-fn of_messages(happened: &Happened, messages: &Confirmations) -> Option<Likely> {
+/// between its end and the next message that is kept, if they come `within_ns` of its end.
+fn of_messages(happened: &Happened, messages: &Confirmations, within_ns: u64) -> Option<Likely> {
     let mut all = Vec::from_iter(&messages.all);
     all.sort_by_key(|one| &one.queue);
     let mut taken: BTreeMap<usize, usize> = BTreeMap::new();
@@ -115,7 +126,10 @@ fn of_messages(happened: &Happened, messages: &Confirmations) -> Option<Likely> 
             let Some((last, missed_ns)) = one.last().and_then(|last| Some((last, last.missed_ns?))) else {
                 continue;
             };
-            let next_ns = series.peek().map_or(missed_ns, |kept| kept[0].at_ns).max(last.at_ns + DIRECTLY_NS);
+            let next_ns = series
+                .peek()
+                .map_or(missed_ns, |kept| kept[0].at_ns)
+                .clamp(last.at_ns + DIRECTLY_NS, last.at_ns.saturating_add(within_ns));
             for fault in happened.struck().filter(|fault| fault.overlaps(last.at_ns, next_ns)) {
                 *taken.entry(fault.index).or_default() += one.len();
             }

@@ -1,6 +1,7 @@
 //! The confirmed messages of a run, those of them that are lost, and the trail of one.
 
 use invariants::delivery::{self, Confirmed};
+use scenarios::store::Broken;
 use sim::duration_text::readable;
 use sim::history::{Entry, Event, Fact, Id};
 use sim::plan::Plan;
@@ -50,6 +51,12 @@ impl Confirmations {
     /// The message `id`, if it is lost.
     pub(crate) fn find_lost(&self, id: Id) -> Option<&Confirmed> {
         self.lost().find(|one| one.id == id)
+    }
+
+    /// The lost message that results show: the first that the ranked violations name, or else the earliest.
+    pub(crate) fn shown(&self, broken: &[Broken]) -> Option<&Confirmed> {
+        let mut named = broken.iter().filter_map(|one| one.ids.first());
+        named.find_map(|id| self.find_lost(*id)).or_else(|| self.lost().next())
     }
 
     /// Where they are lost, as the end of a sentence.

@@ -1,4 +1,4 @@
-//! How many confirmed messages are lost, and the trail of the first.
+//! How many confirmed messages are lost, and the trail of one.
 
 use super::analysis::{Analysis, Subject, Topic};
 use super::loss::Trail;
@@ -6,13 +6,14 @@ use invariants::delivery::{AS_DOCUMENTED, LAW};
 use scenarios::expectation::Judgement;
 
 pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
-    let mut found = Analysis::new("first-loss", Topic::Harm, "The first loss");
+    let mut found = Analysis::new("first-loss", Topic::Harm, "A lost message");
     let messages = run.happened.confirmations(run.plan);
     if run.plan.is_programs() {
         found.field("confirmed-messages", messages.all.len());
         found.field("lost-messages", messages.lost().count());
     }
-    let (Some(share), Some(time), Some(first)) = (messages.share(), messages.time(), messages.lost().next())
+    let (Some(share), Some(time), Some(first)) =
+        (messages.share(), messages.time(), messages.shown(&run.broken))
     else {
         return found;
     };

@@ -3,6 +3,51 @@
 use super::analysis::{Analysis, Block, Subject, Topic};
 use invariants::messages;
 use scenarios::store::Broken;
+use sim::history::{Fact, Hop};
+use std::collections::BTreeMap;
+
+/// When the team's messages made their hops.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Hops {
+    ways: BTreeMap<u64, Way>,
+    /// Number of the troubles that go on and that no plan lists: refused writes, a second consumer, and poison.
+    upsets: u32,
+}
+
+#[derive(Clone, Debug)]
+struct Way {
+    /// How a violation about the message begins. It has no ID of a request.
+    title: String,
+    times_ns: Vec<u64>,
+    /// Whether it met such a trouble.
+    is_upset: bool,
+}
+
+impl Hops {
+    pub(super) fn hear(&mut self, fact: &Fact) {
+        match fact {
+            Fact::Message { message, topic, name } => {
+                let title = format!("message {name} of {topic} ");
+                self.ways.insert(*message, Way { title, times_ns: Vec::new(), is_upset: false });
+            }
+            Fact::Upset { is_over: true, .. } => self.upsets = self.upsets.saturating_sub(1),
+            Fact::Upset { .. } | Fact::Hop { step: Hop::Poison, .. } => self.upsets += 1,
+            // Only the last look at the stores finds that a message was set aside.
+            Fact::Hop { message, step, at_ns, .. } if *step != Hop::SetAside => {
+                let Some(way) = self.ways.get_mut(message) else { return };
+                way.times_ns.push(*at_ns);
+                way.is_upset |= self.upsets > 0;
+            }
+            _ => {}
+        }
+    }
+
+    /// Those of the message that `broken` is about, unless it met a trouble that is no fault of the plan.
+    pub(super) fn times(&self, broken: &Broken) -> Option<&[u64]> {
+        let way = self.ways.values().find(|way| broken.message.starts_with(&way.title))?;
+        (!way.is_upset).then_some(&way.times_ns)
+    }
+}
 
 /// The flow, the hops and the cure, if `broken` is about such a message.
 pub(crate) fn story(broken: &Broken) -> &[String] {
@@ -20,4 +65,28 @@ pub(crate) fn analysis(run: &Subject<'_>) -> Analysis {
         analysis.details.extend([Block::Text(broken.message.clone()), Block::Code(story(broken).to_vec())]);
     }
     analysis
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim::history::Upset;
+
+    #[test]
+    fn a_message_that_met_refused_writes_points_to_no_fault() {
+        let mut hops = Hops::default();
+        let refusal = |is_over| Fact::Upset { trouble: Upset::Refusal, party: String::new(), is_over };
+        for (message, then) in [(1, refusal(false)), (11, refusal(true)), (12, Fact::Healed {})] {
+            hops.hear(&Fact::Message { message, topic: "orders".to_owned(), name: message.to_string() });
+            let (party, place) = Default::default();
+            hops.hear(&Fact::Hop { message, step: Hop::Sent, party, place, at_ns: message });
+            hops.hear(&then);
+        }
+        let times = |name: u64| {
+            let broken = serde_json::json!({"invariant": "messages", "fingerprint": "", "at-ns": 99, "shape": "",
+                "message": format!("message {name} of orders is lost"), "ids": [], "evidence": []});
+            hops.times(&serde_json::from_value(broken).unwrap()).map(<[u64]>::to_vec)
+        };
+        assert_eq!([1, 11, 12].map(times), [Some(vec![1]), None, Some(vec![12])]);
+    }
 }

@@ -142,12 +142,47 @@ fn checks_that_fail_together_are_one_failure_and_no_fault_is_blamed_without_evid
     has(&text, &["the check `totals` fails", "the same failure breaks 3 checks: `counts`, `sums`, `owners`"]);
     assert_eq!(folder.json()["failures"].as_array().unwrap().len(), 1);
     for text in [text, folder.page(), folder.says("fuzz x.toml --seeds 1 --jobs 1")] {
-        assert!(text.contains("totals"), "{text}");
+        has(&text, &["totals", "ossibl", "(db-1 and db-2 lose power at 1s)"]);
         assert!(
             ["ikely cause", "most likely", "A shared power loss"].iter().all(|words| !text.contains(words)),
             "{text}"
         );
     }
+}
+
+#[test]
+fn a_later_fault_is_no_suspect_and_a_batch_names_the_cause_and_the_next_command_first() {
+    needs_programs!();
+    let scenario = "duration = '3s'\ndrain = '1s'\nnodes.db = { run = 'sh server', files = 'server' }
+        fault = [{ at = '2s', for = '100ms', inject.crash = { role = 'db' } }]";
+    let folder = Folder::new(scenario, &format!("touch started{CHECKED}"));
+    has(&folder.says("run x.toml --costs none"), &["  cause     no fault, since none took effect before"]);
+    let text = folder.says("fuzz x.toml --seeds 1 --jobs 1");
+    let lines = Vec::from_iter(text.lines().skip_while(|line| !line.starts_with("FAIL")).map(str::trim));
+    assert!(lines[2].starts_with("Cause: no fault") && lines[3].starts_with("Next: "), "{text}");
+    assert!(lines[3].ends_with(" shrink x.toml"), "{text}");
+}
+
+#[test]
+fn the_next_command_for_a_compose_file_shrinks_its_seed() {
+    needs_programs!();
+    if Command::new("redis-server").arg("--version").output().is_err() {
+        return skip(format_args!("there is no redis-server"));
+    }
+    let folder = Folder::new("", "");
+    let compose = "services: { db: { image: redis, command: redis-server --appendonly no } }";
+    std::fs::write(folder.0.path().join("compose.yaml"), compose).unwrap();
+    let text = folder.says("fuzz compose.yaml --seeds 1 --jobs 1");
+    let next = text.lines().find_map(|line| line.split_once("Next: ")?.1.split_once(' ')).expect(&text).1;
+    has(&folder.says(&format!("{next} --time-limit 1s --no-explain --jobs 1")), &["store: ", "  from "]);
+}
+
+#[test]
+fn the_cause_of_a_built_in_scenario_stands_once_on_its_page() {
+    let folder = Folder::new("", "");
+    let text = folder.says("run config/cloudflare-bots-2025 --variant files-are-no-code");
+    has(&text, &["  cause     possibly the config push (version 2 reaches 4 balancer nodes"]);
+    assert_eq!(folder.page().matches("version 2 reaches 4 balancer nodes").count(), 1);
 }
 
 #[test]
@@ -202,6 +237,26 @@ fn a_message_that_all_replicas_keep_has_not_vanished() {
     let text = Folder::new(scenario, &format!("{functions}{facts}")).says("run x.toml --costs none");
     has(&text, &["No consumer has handled it, though in the end it is still on db-1"]);
     assert!(!text.contains("vanished"), "{text}");
+}
+
+#[test]
+fn the_violation_and_the_trail_name_one_message_and_the_fault_that_follows_it_directly() {
+    needs_programs!();
+    // The log `returns` loses its message first, and `orders` is judged first. Both stay idle through a second fault.
+    let (functions, _) = REPLACED.split_once("send 0.1").unwrap();
+    let other = functions.replace("orders", "returns");
+    let facts = format!(
+        "{other}sleep 1; send 0.1 0 db-1\n{functions}sleep 0.1; send 0.2 0 db-1; sleep 4; entries contents db-1 []
+        {other}entries contents db-1 []"
+    );
+    let scenario = "duration = '6s'\ndrain = '1s'\nnodes.db = { run = 'sleep 1000' }
+        nodes.user = { run = 'sh server', files = 'server', once = true }
+        fault = [{ at = '1500ms', for = '100ms', inject.crash = { role = 'db' } },
+            { at = '4s', for = '100ms', inject.crash = { role = 'db' } }]";
+    let folder = Folder::new(scenario, &facts);
+    let text = folder.says("run x.toml --costs none");
+    has(&text, &["delivery  message 0.2 of", "trail     message 0.2 of", "most likely the fault `crash-1` "]);
+    has(&folder.page(), &["A lost message: </strong>message 0.2 of"]);
 }
 
 #[test]
@@ -285,6 +340,8 @@ fn the_first_lines_and_the_headline_tell_one_story_with_one_time_for_the_fault()
     let key = after(&page, "id=\"verdict\">✗ ", ' ');
     assert_eq!(after(&text, "`", '`'), key, "{text}");
     assert_eq!(after(page.split_once("class=\"violations\"").unwrap().1, "<code>", '<'), key);
+    let (shown, folded) = page.split_once("class=\"violations\"").unwrap().1.split_once("<details>").unwrap();
+    assert!(shown.matches("<li>").count() == 1 && folded.starts_with("<summary>1 more violation<"));
     let fault = format!("cache-1 loses power from {time} to ");
     for text in [text, page, folder.says("fuzz x.toml --seeds 1 --jobs 1")] {
         has(&text, &[&fault]);

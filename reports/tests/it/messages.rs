@@ -76,9 +76,10 @@ fn a_stuck_message_is_shown_by_its_id_and_replays() {
         "broker delivers it to consumer-1",
         "code: consumer acknowledges it at app.py:",
         "XAUTOCLAIM",
+        "Likely cause: the fault `crash-",
     ];
     pipeline.says(FUZZ, 1, &words);
-    pipeline.says("replay latest", 1, &["of orders is stuck"]);
+    pipeline.says("replay latest", 1, &["of orders is stuck", "of a hop of that message"]);
     // The consumer logs each order with its token.
     let log = pipeline.says("events latest --kind note", 0, &["stored", "{secret:message-"]);
     assert!(!log.contains("'token': 'tok"), "{log}");

@@ -61,6 +61,8 @@ impl Project {
     fn is_flaky(&self, test: &Value, kind: &str, words: &str) {
         assert!(test["verdict"] == "flaky" && test["cause"]["kind"] == kind, "{test}");
         assert!(test["message"].as_str().unwrap().contains(words), "{test}");
+        let report = format!("hogwash report '{}' --format json", test["run"].as_str().unwrap());
+        self.expect(&report, 0, &[r#""id":"flake""#]);
         self.expect(test["reproduce"].as_str().unwrap(), 1, &[words, "1 test on 1 seed: 0 passed, 1 failed"]);
     }
 }

@@ -253,7 +253,7 @@ impl<'a> Suites<'a> {
             };
             let cause = is_flaky.then(|| Cause::of(self.bench(), &trial, name, until)).flatten();
             let mut lines = cause::waiters(&self.project, &trial, end);
-            lines.extend(cause.iter().flat_map(|cause| cause::lines(&self.project, cause, name)));
+            lines.extend(cause.iter().flat_map(|cause| cause::flake(&self.project, cause, name).lines()));
             if self.program.json() {
                 let cause = cause.map(|cause| cause::json(&self.project, &cause));
                 println!(

@@ -74,11 +74,34 @@ fn harm(page: &Page<'_>, data: &Data<'_>) -> Option<String> {
             length(outage.from_ns)
         ));
     }
-    let message = one_line(&brief(&data.broken.first()?.message), LETTERS_MOST);
+    let message = title(&brief(&data.broken.first()?.message));
     let mut letters = message.chars();
     // A node's name stays as it is.
     let begins_with_a_name = message.split(' ').next().is_some_and(|word| word.contains(['-', '`']));
     let first = letters.next()?;
     let first = if begins_with_a_name { first.to_string() } else { first.to_uppercase().to_string() };
     Some(first + letters.as_str())
+}
+
+/// As many whole clauses of `message` as fit. The line below the headline has the rest.
+fn title(message: &str) -> String {
+    let line = one_line(message, usize::MAX);
+    let Some((room, _)) = line.char_indices().nth(LETTERS_MOST) else { return line };
+    let ends = ["; ", ": "].into_iter().flat_map(|mark| line.match_indices(mark)).map(|(end, _)| end);
+    let end = ends.filter(|end| *end <= room).max();
+    end.map_or_else(|| one_line(&line, LETTERS_MOST), |end| line[..end].to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_long_title_ends_with_a_whole_clause() {
+        let long = "é".repeat(LETTERS_MOST);
+        assert_eq!(title("it is lost: db-1 lacks it; 3 more"), "it is lost: db-1 lacks it; 3 more");
+        assert_eq!(title(&format!("it is lost: db-1 lacks it; {long}")), "it is lost: db-1 lacks it");
+        assert_eq!(title(&format!("{long}; 3 more")), long);
+        assert_eq!(title(&format!("{long}s")), format!("{long}…"));
+    }
 }

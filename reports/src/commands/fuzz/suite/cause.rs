@@ -4,6 +4,7 @@
 //! it is still there, and has code outside Go's own library. Those that began before the first test don't count.
 
 use super::project::Project;
+use crate::run::flake::Flake;
 use crate::run::stalls::{shortened, with_lines};
 use scenarios::suite::{Cause, Held, Kind, ROLE, TestEnd, Trial};
 use serde_json::{Value, json};
@@ -80,7 +81,8 @@ fn shown(cause: &Cause) -> &[Held] {
 }
 
 /// The kind of flake that the test `name` is, how long a delay it needs, and where.
-pub(super) fn lines(project: &Project, cause: &Cause, name: &str) -> Vec<String> {
+pub(super) fn flake(project: &Project, cause: &Cause, name: &str) -> Flake {
+    let flake = |cause: &str| Flake { test: name.to_owned(), cause: cause.to_owned(), places: Vec::new() };
     let (held, delay) = (shown(cause), readable(cause.delay_ns()));
     let is_paused = held.iter().all(Held::is_pause);
     let into = |held: &Held| match cause
@@ -94,13 +96,10 @@ pub(super) fn lines(project: &Project, cause: &Cause, name: &str) -> Vec<String>
     };
     let sentence = match (cause.kind, held) {
         (Kind::Chance, _) => {
-            return vec![
-                "cause: chance. It fails without any delay, by random numbers or the order of threads."
-                    .to_owned(),
-            ];
+            return flake("chance. It fails without any delay, by random numbers or the order of threads.");
         }
         _ if cause.is_detected(name) => {
-            return vec!["cause: a race, which the race detector has seen.".to_owned()];
+            return flake("a race, which the race detector has seen.");
         }
         (Kind::SlowMachine, [one]) if is_paused => {
             format!("a slow machine. It fails if the process pauses for {delay}, {}.", into(one))
@@ -128,20 +127,20 @@ pub(super) fn lines(project: &Project, cause: &Cause, name: &str) -> Vec<String>
     };
     let is_rough = cause.is_rough && cause.kind == Kind::SlowMachine;
     let more = if is_rough { " The search ended before it had tried shorter delays." } else { "" };
-    let mut lines = vec![format!("cause: {sentence}{more}")];
+    let mut found = flake(&format!("{sentence}{more}"));
     if cause.kind == Kind::SlowMachine && !is_paused && held.len() > STALLS_MAX {
-        return lines;
+        return found;
     }
     for one in &held[held.len().saturating_sub(STALLS_MAX)..] {
         let frames = frames_of(project, cause, one);
         if !is_paused {
-            lines.push(format!("  held for {} {}", readable(one.lasted_ns), one.moment));
+            found.places.push(format!("  held for {} {}", readable(one.lasted_ns), one.moment));
         } else if !frames.is_empty() {
-            lines.push("  the test waits meanwhile".to_owned());
+            found.places.push("  the test waits meanwhile".to_owned());
         }
-        lines.extend(stack(frames));
+        found.places.extend(stack(frames));
     }
-    lines
+    found
 }
 
 pub(super) fn json(project: &Project, cause: &Cause) -> Value {

@@ -6,12 +6,16 @@ use crate::exit::Exit;
 use crate::forms::github;
 use crate::interrupt;
 use crate::run::conclusion::listed;
+use crate::run::flake::{self, Flake};
 use anyhow::{Context, Result};
 use render::junit::{self, Case, Outcome, Problem};
+use scenarios::store::StoredRun;
 use scenarios::suite::{Examined, Rate, Status, Test, Trial};
 use serde_json::{Value, json};
 use sim::suite::{SKIP_TESTS, SeedKind, Step, TESTS};
 use sim::text::{counted, harmless, quoted};
+use std::collections::BTreeMap;
+use std::path::Path;
 
 /// The most lines of a failure's detail, and of a test's output in a replay.
 const DETAIL_LINES: usize = 12;
@@ -155,7 +159,7 @@ impl<'a> Results<'a> {
             lines.push(self.rates(row));
         }
         match &test.cause {
-            Some(cause) => lines.extend(cause::lines(project, cause, row.name)),
+            Some(cause) => lines.extend(cause::flake(project, cause, row.name).lines()),
             None if row.status == Status::Flaky && arguments.seeds > 1 => {
                 lines.push("cause: none was found in time".to_owned())
             }
@@ -361,9 +365,22 @@ impl<'a> Results<'a> {
         }
     }
 
+    /// Keeps each cause with its run, for that run's page. One run may fail several tests.
+    fn keep_causes(&self) {
+        let mut all: BTreeMap<&Path, (&StoredRun, Vec<Flake>)> = BTreeMap::new();
+        for row in &self.rows {
+            if let (Some(run), Some(cause)) = (&row.test.stored, &row.test.cause) {
+                let (_, flakes) = all.entry(&run.folder).or_insert((run, Vec::new()));
+                flakes.push(cause::flake(&self.suites.project, cause, row.name));
+            }
+        }
+        all.values().for_each(|(run, flakes)| flake::keep(run, flakes));
+    }
+
     /// Prints and writes all that was asked for.
     pub(super) fn report(&self) -> Result<Exit> {
         let Suites { program, arguments, host, .. } = self.suites;
+        self.keep_causes();
         if let Some(host) = host {
             host.report(self.suites, self)?;
         } else if program.json() {

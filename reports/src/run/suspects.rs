@@ -1,0 +1,65 @@
+//! What came before a violation that has no [likely](super::likely) cause. It names suspects, and `shrink` tries them.
+
+use super::analysis::{Analysis, Subject, Topic};
+use super::{cause, flake, likely, twin};
+use scenarios::store::Broken;
+use sim::text::counted;
+
+/// Number of suspects that are named.
+const NAMED_MOST: usize = 2;
+
+pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
+    let mut found = Analysis::new("possible-cause", Topic::Cause, "Possible cause");
+    let has_lead = |all: &[fn(&Subject<'_>) -> Analysis]| all.iter().any(|one| one(run).lead.is_some());
+    let Some(broken) = run.broken.first().filter(|_| !run.happened.has_own_faults) else { return found };
+    if likely::first(run).is_some() || has_lead(&[flake::analysis, twin::analysis]) {
+        return found;
+    }
+    let all = suspects(run, broken);
+    if all.is_empty() {
+        let text = "no fault, since none took effect before the violation";
+        found.line("cause", text);
+        return Analysis { title: "Cause".to_owned(), lead: Some(text.to_owned()), ..found };
+    }
+    let text = any_of(all);
+    found.short_line("cause", format!("possibly {text}"), 3);
+    // The top of the page names these already.
+    if has_lead(&[cause::poisoned, cause::pushed, cause::power]) {
+        found.is_only_summary = true;
+    } else {
+        found.lead = Some(text);
+    }
+    found
+}
+
+/// Poison, a pushed version, and the faults at the time of the damage. If that time is unknown, all faults before the violation.
+fn suspects(run: &Subject<'_>, broken: &Broken) -> Vec<String> {
+    let (plan, happened) = (run.plan, run.happened);
+    let poison = cause::poison(plan, happened).map(|what| format!("poison ({what})"));
+    let push = happened.versions(plan).into_iter().next().map(|what| format!("the config push ({what})"));
+    let mut faults = Vec::from_iter(happened.struck().filter(|fault| fault.from_ns <= broken.at_ns));
+    let near = happened.dated(broken, run.summary.outage).map(|damage| damage.faults).unwrap_or_default();
+    if faults.iter().any(|fault| near.contains(&fault.index)) {
+        faults.retain(|fault| near.contains(&fault.index));
+    }
+    faults.sort_by_key(|fault| fault.from_ns);
+    let faults = faults.iter().map(|fault| likely::named(plan, happened, &[fault.index]));
+    poison.into_iter().chain(push).chain(faults).collect()
+}
+
+fn any_of(mut all: Vec<String>) -> String {
+    let others = all.split_off(all.len().min(NAMED_MOST)).len();
+    all.extend((others > 0).then(|| counted(others, "other suspect")));
+    all.join(", or ")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_first_suspects_are_named() {
+        let of = |names: &str| any_of(names.split(' ').map(str::to_owned).collect());
+        assert_eq!([of("a"), of("a b"), of("a b c d")], ["a", "a, or b", "a, or b, or 2 other suspects"]);
+    }
+}
