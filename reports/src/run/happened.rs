@@ -16,6 +16,7 @@ use sim::plan::Plan;
 use sim::text::counted;
 use sim::text::length;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
 
 /// Versions adopted before this time are the initial ones.
@@ -310,6 +311,11 @@ impl Happened {
         sent.retain(|(at_ns, _)| times.contains(at_ns));
         self.poison.append(&mut sent);
         self.culprits = self.poison.len();
+    }
+
+    /// Whether a poisonous request was sent in this time.
+    pub(crate) fn has_poison(&self, times_ns: RangeInclusive<u64>) -> bool {
+        self.poison.iter().any(|(at_ns, _)| times_ns.contains(at_ns))
     }
 
     /// The poisonous requests that were sent, if any.

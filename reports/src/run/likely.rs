@@ -5,7 +5,7 @@
 //! - Most lost messages were the last to be confirmed before the fault, or were confirmed during it.
 //! - One of the team's own messages was on its way during the fault, or less than a second before it.
 //! - A write was there before the fault, and was missing after it.
-//! - A program ran until the fault ended it, and exits within 30 s of its restart.
+//! - A program ran until the fault ended it, and exits within 30 s of its restart, before any poison.
 
 use super::analysis::{Analysis, Subject, Topic};
 use super::failures::{self, Failure};
@@ -154,7 +154,8 @@ fn of_exit(plan: &Plan, happened: &Happened, at_ns: u64) -> Option<Likely> {
     let exit = &all[index];
     let before = all[..index].iter().rfind(|earlier| earlier.node == exit.node)?;
     let is_ordered = matches!(before.cause, Down::Crash | Down::PowerLoss | Down::Stop);
-    (is_ordered && at_ns - exit.booted_ns <= START_NS).then_some(())?;
+    (is_ordered && at_ns - exit.booted_ns <= START_NS && !happened.has_poison(exit.booted_ns..=at_ns))
+        .then_some(())?;
     let hits = |fault: &Struck<'_>| fault.nodes.contains(&exit.node) && fault.overlaps(before.at_ns, at_ns);
     let (name, lived) = (&plan.nodes.get(exit.node.0 as usize)?.name, readable(at_ns - exit.booted_ns));
     let evidence = format!("{name} ran until then, and ends {lived} after its restart");

@@ -3,6 +3,8 @@
 use super::analysis::{Analysis, Subject, Topic};
 use super::{cause, flake, likely, twin};
 use scenarios::store::Broken;
+use sim::duration_text::readable;
+use sim::plan::Plan;
 use sim::text::counted;
 
 /// Number of suspects that are named.
@@ -32,7 +34,8 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     found
 }
 
-/// Poison, a pushed version, and the faults at the time of the damage. If that time is unknown, all faults before the violation.
+/// Poison, a pushed version, the faults at the time of the damage, and what else the plan changes. If that time is unknown, all
+/// faults before the violation count.
 fn suspects(run: &Subject<'_>, broken: &Broken) -> Vec<String> {
     let (plan, happened) = (run.plan, run.happened);
     let poison = cause::poison(plan, happened).map(|what| format!("poison ({what})"));
@@ -44,7 +47,20 @@ fn suspects(run: &Subject<'_>, broken: &Broken) -> Vec<String> {
     }
     faults.sort_by_key(|fault| fault.from_ns);
     let faults = faults.iter().map(|fault| likely::named(plan, happened, &[fault.index]));
-    poison.into_iter().chain(push).chain(faults).collect()
+    poison.into_iter().chain(push).chain(faults).chain(changes(plan, broken.at_ns)).collect()
+}
+
+/// What operators do in a cluster of Kubernetes, and the last rise of the load until `at_ns`.
+fn changes(plan: &Plan, at_ns: u64) -> impl Iterator<Item = String> {
+    let actions = plan.settings.iter().filter(|(name, what)| name.ends_with(".actions") && !what.is_empty());
+    let step = plan
+        .workload
+        .steps
+        .iter()
+        .rfind(|step| step.at_ns <= at_ns && step.rate_per_s > plan.workload.rate_per_s);
+    let load = step
+        .map(|step| format!("the load ({} requests/s from {} on)", step.rate_per_s, readable(step.at_ns)));
+    actions.map(|(_, what)| format!("what operators do ({what})")).chain(load)
 }
 
 fn any_of(mut all: Vec<String>) -> String {

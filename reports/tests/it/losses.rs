@@ -164,6 +164,29 @@ fn a_later_fault_is_no_suspect_and_a_batch_names_the_cause_and_the_next_command_
 }
 
 #[test]
+fn an_exit_at_poison_is_not_blamed_on_the_restart_before_it() {
+    needs_programs!();
+    let scenario = "duration = '4s'\ndrain = '3s'\nfault = [{ at = '1s', for = '100ms', inject.crash = { role = 'api' } }]
+        nodes.store = { run = 'python3 -S server store', files = 'server', env = { SYNC = 'yes' } }
+        nodes.api = { run = 'python3 -S server api', files = 'server', env = { STORE_HOST = 'store' }, start = '200ms' }
+        [workload]
+        client = 'web'\ntarget = 'api'\nport = 8000\nrate = '3/s'\npaths = '/notes /auth/login /auth/register'\nfields = 'title'
+        poison = 'POST /notes {'\npoison-at = '3s'";
+    let text = Folder::new(scenario, include_str!("../files/notes/notes.py")).says("run x.toml --costs none");
+    has(&text, &["  cause     possibly poison (`POST /notes {` is sent at", "or the fault `crash-1`"]);
+}
+
+#[test]
+fn a_rise_of_the_load_is_a_suspect() {
+    needs_programs!();
+    let scenario = "duration = '3s'\ndrain = '1s'\nnodes.db = { run = 'sh server', files = 'server' }
+        workload = { rate = '1/s', step = [{ at = '1s', rate = '9/s' }] }";
+    let text =
+        Folder::new(scenario, &format!("sleep 2; touch started{CHECKED}")).says("run x.toml --costs none");
+    has(&text, &["  cause     possibly the load (9 requests/s from 1s on)"]);
+}
+
+#[test]
 fn the_next_command_for_a_compose_file_shrinks_its_seed() {
     needs_programs!();
     if Command::new("redis-server").arg("--version").output().is_err() {
