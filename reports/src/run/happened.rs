@@ -118,10 +118,7 @@ impl Happened {
         self.minorities.observe(event);
         self.exits.observe(event);
         self.hops.hear(&event.fact);
-        self.has_own_faults |= matches!(
-            event.fact,
-            Fact::Round { .. } | Fact::Strike { .. } | Fact::Compare { .. } | Fact::Flow { .. }
-        );
+        self.has_own_faults |= is_of_own_faults(&event.fact);
         self.messages.extend(loss::is_about_messages(&event.fact).then(|| event.clone()));
         match &event.fact {
             Fact::Poison { request } => self.poison.push((event.at_ns, request.clone())),
@@ -401,6 +398,11 @@ impl Happened {
             })
             .collect()
     }
+}
+
+/// Whether `fact` is of a client that aims faults: an experiment, or the follower of the team's messages.
+fn is_of_own_faults(fact: &Fact) -> bool {
+    matches!(fact, Fact::Round { .. } | Fact::Strike { .. } | Fact::Compare { .. } | Fact::Flow { .. })
 }
 
 fn counted_processes(count: u32) -> String {
