@@ -1,6 +1,7 @@
 //! What really happened in a run: faults that took effect, versions that nodes ran, and lost requests.
 
 use crate::run::loss::{self, Confirmations};
+use crate::run::messages::Hops;
 use invariants::outage::Outage;
 use invariants::processes::Exit;
 use review::harm;
@@ -15,6 +16,7 @@ use sim::plan::Plan;
 use sim::text::counted;
 use sim::text::length;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
 use std::sync::{Arc, Mutex};
 
 /// Versions adopted before this time are the initial ones.
@@ -61,6 +63,9 @@ pub(crate) struct Happened {
     pub(crate) exits: invariants::processes::Exits,
     /// The events about messages.
     pub(crate) messages: Vec<Event>,
+    pub(crate) hops: Hops,
+    /// Whether hogwash's clients may have aimed faults of their own, which the plan doesn't list.
+    pub(crate) has_own_faults: bool,
 }
 
 /// When and where a fault took effect.
@@ -112,6 +117,8 @@ impl Happened {
         self.timeline.observe(event);
         self.minorities.observe(event);
         self.exits.observe(event);
+        self.hops.hear(&event.fact);
+        self.has_own_faults |= is_of_own_faults(&event.fact);
         self.messages.extend(loss::is_about_messages(&event.fact).then(|| event.clone()));
         match &event.fact {
             Fact::Poison { request } => self.poison.push((event.at_ns, request.clone())),
@@ -303,6 +310,11 @@ impl Happened {
         self.culprits = self.poison.len();
     }
 
+    /// Whether a poisonous request was sent in this time.
+    pub(crate) fn has_poison(&self, times_ns: RangeInclusive<u64>) -> bool {
+        self.poison.iter().any(|(at_ns, _)| times_ns.contains(at_ns))
+    }
+
     /// The poisonous requests that were sent, if any.
     pub(crate) fn poison(&self) -> Option<String> {
         let ((at_ns, first), others) = self.poison.split_first()?;
@@ -386,6 +398,11 @@ impl Happened {
             })
             .collect()
     }
+}
+
+/// Whether `fact` is of a client that aims faults: an experiment, or the follower of the team's messages.
+fn is_of_own_faults(fact: &Fact) -> bool {
+    matches!(fact, Fact::Round { .. } | Fact::Strike { .. } | Fact::Compare { .. } | Fact::Flow { .. })
 }
 
 fn counted_processes(count: u32) -> String {
