@@ -76,3 +76,55 @@ impl Steps {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use sim::history::NodeIndex;
+    use sim::plan::{DiskPlan, NetworkPlan, Workload};
+
+    /// The steps among calls of two nodes, each with its millisecond.
+    fn steps(calls: &[(u64, u32, &'static str, &str)]) -> Vec<String> {
+        let node = |name| {
+            serde_json::json!({"name": name, "role": "db", "cores": 1, "memory-bytes": 1, "domains": {}, "clock-offset": "0s",
+                "clock-drift-parts-per-million": 0.0})
+        };
+        let plan = serde_json::json!({
+            "version": 1, "stack": "programs", "scenario": "x", "seed": 0, "duration": "10s", "drain": "1s",
+            "node": [node("db-1"), node("db-2")],
+            "workload": Workload::default(), "network": NetworkPlan::default(), "disk": DiskPlan::default(),
+        });
+        let moments = Vec::from_iter(calls.iter().map(|&(at_ms, node, name, path)| Moment {
+            at_ns: at_ms * 1_000_000,
+            node: NodeIndex(node),
+            step: coverage::Step::Call { name, file: Some(path.to_owned()), returned: false },
+        }));
+        let words = |Step { change: (name, file), next, .. }| {
+            let next = next.map(|(name, file)| format!(", {name} {file}")).unwrap_or_default();
+            format!("{name} {file}{next}")
+        };
+        Steps::of(&serde_json::from_value(plan).unwrap(), &moments).all().map(words).collect()
+    }
+
+    #[test]
+    fn a_call_belongs_to_the_latest_recent_change_on_its_own_node() {
+        let calls = [
+            (0, 0, "fsync", "/d/log"),
+            (1, 0, "create", "/d/7.tmp"),
+            (2, 1, "write", "/d/log"),
+            (3, 0, "create", "/dev/null"),
+            (4, 0, "rename", "/d/7.snap"),
+            (5, 0, "fsync", "/d/log"),
+            (900, 0, "write", "/d/log"),
+            (901, 1, "create", "/d/8.tmp"),
+            (902, 1, "rename", "/d/8.snap"),
+        ];
+        let expected = [
+            "create /d/*.tmp, rename /d/*.snap",
+            "create /d/*.tmp",
+            "rename /d/*.snap, fsync /d/log",
+            "rename /d/*.snap",
+        ];
+        assert_eq!(steps(&calls), expected);
+    }
+}

@@ -29,6 +29,8 @@ const CLUSTER_AHEAD: usize = 6;
 const OPENING_AHEAD: usize = 3;
 /// Without a cluster or operations to draw, the other families get this many runs before the first dense one.
 const SINGLE_LEAD: usize = 16;
+/// About how many further runs find the faults that a cluster's failed strike needs. They must not take the dense runs' share.
+const EXPLAINING_RUNS: u64 = 6;
 
 /// The jobs of a sweep that are left, and what the others have shown.
 pub(super) struct Agenda<'a> {
@@ -251,7 +253,7 @@ impl Sweep<'_> {
         entry: &Entry,
         blamed: Blamed,
     ) {
-        let Agenda { queue, dense, known, measured, .. } = agenda;
+        let Agenda { queue, dense, known, measured, work, .. } = agenda;
         if let RunResult::Ended(summary) = &entry.result {
             *measured =
                 (measured.0 + strike.work(system), measured.1 + Duration::from_nanos(summary.wall_ns));
@@ -262,7 +264,10 @@ impl Sweep<'_> {
         }
         queue.struck(&strike, blamed.family, entry);
         let has_failed = entry.result.has_failed();
-        known.extend((system.is_cluster && has_failed && strike.family != Family::Dense).then_some(blamed));
+        if system.is_cluster && has_failed && strike.family != Family::Dense {
+            known.push(blamed);
+            work[1] += EXPLAINING_RUNS * strike.work(system);
+        }
         // A chain that fails, or misses a fault, may hide what its other parts do.
         let is_missed = entry.run.strike.as_ref().is_some_and(|struck| struck.missed);
         let parts = strike.parts.iter().filter(|_| is_missed || has_failed || entry.result.is_error());

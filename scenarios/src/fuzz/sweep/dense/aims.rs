@@ -63,3 +63,46 @@ impl Aims {
         chosen.map(|(_, aim, share)| (aim, share)).collect()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    /// A run that has renamed each of these `files`.
+    fn renames(files: impl Iterator<Item = String>) -> Steps {
+        let all = Vec::from_iter(files.map(|file| serde_json::json!([["db", ["rename", file]], []])));
+        serde_json::from_value(all.into()).unwrap()
+    }
+
+    /// Each of 20 runs has taken the same 60 steps, and one run a further one.
+    fn aims() -> Aims {
+        let mut aims = Aims::default();
+        for run in 0..20 {
+            let files = (0..60).map(|number| format!("usual-{number}"));
+            aims.note(&renames(files.chain((run == 7).then(|| "rare".to_owned()))), std::iter::empty());
+        }
+        aims
+    }
+
+    #[test]
+    fn each_run_waits_at_a_rare_step_and_the_frequent_ones_take_turns() {
+        let (mut aims, rng, mut hit) = (aims(), &mut Stream::named(0, "aims"), BTreeSet::new());
+        for _ in 0..15 {
+            let chosen = aims.choose((&[Kind::Crash, Kind::Pause], 4), |_| true, rng);
+            let (rare, usual): (Vec<Aim>, Vec<Aim>) =
+                chosen.into_iter().map(|(aim, _)| aim).partition(|(step, _)| step.change.1 == "rare");
+            assert_eq!([rare.len(), usual.len()], [1, 4]);
+            hit.extend(usual.clone());
+            aims.note(&Steps::default(), usual.into_iter());
+        }
+        assert!(hit.len() == 60 && hit.iter().all(|(_, kind)| *kind == Kind::Crash), "{hit:?}");
+    }
+
+    #[test]
+    fn other_roles_and_steps_that_need_no_space_are_spared() {
+        let rng = &mut Stream::named(0, "aims");
+        assert_eq!(aims().choose((&[Kind::Crash], 4), |role| role != "db", rng), []);
+        assert_eq!(aims().choose((&[Kind::FullDisk], 4), |_| true, rng), []);
+    }
+}
