@@ -90,7 +90,9 @@ impl Connection {
         self.invoke(opening, format!("open a session for {SHORT_SESSION_MS}ms"));
         let session = revisions::noting(opening, Session::open(&self.endpoint, SHORT_SESSION_MS).await)?;
         revisions::done(opening);
-        let (id, lease, length) = (mix::next_id(), session.id, session.timeout);
+        let (id, length) = (mix::next_id(), session.timeout);
+        // A server numbers sessions by its uptime at its start, so it can repeat their numbers after a power loss.
+        let lease = u64::from(id.operation());
         // Half of its time allows for clocks that differ.
         let lasts = (length / 2).saturating_sub(begun.elapsed());
         record(Fact::Lease { lease, lasts_ns: u64::try_from(lasts.as_nanos()).unwrap_or(0) });
@@ -104,7 +106,7 @@ impl Connection {
         self.view(key, false).await?;
         if rng.chance(0.7) {
             let closing = mix::next_id();
-            self.invoke(closing, format!("close session {lease}"));
+            self.invoke(closing, format!("close session {}", owner.session.id));
             record(Fact::Lease { lease, lasts_ns: 0 });
             if let Some(revision) = revisions::noting(closing, owner.session.close().await)? {
                 revisions::done(closing);
