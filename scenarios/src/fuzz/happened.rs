@@ -3,7 +3,7 @@
 use crate::minority::Minorities;
 use serde::{Deserialize, Serialize};
 use sim::fault::Inject;
-use sim::history::{Event, Fact, Observer};
+use sim::history::{Event, Fact, NodeIndex, Observer};
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -36,14 +36,29 @@ impl Faults {
     }
 }
 
-/// Notes the faults that hit something, and whether each had an effect.
+/// The nodes whose process has ended, each with the time of that.
+pub(super) type Exits = BTreeSet<(NodeIndex, u64)>;
+
+#[derive(Default)]
+struct Seen {
+    /// The faults that hit something, and whether each had an effect.
+    hit: BTreeMap<u32, bool>,
+    minorities: Minorities,
+    exits: Exits,
+}
+
+/// Notes what the faults of a run do.
 #[derive(Clone, Default)]
-pub(super) struct FaultsObserver(Arc<Mutex<(BTreeMap<u32, bool>, Minorities)>>);
+pub(super) struct FaultsObserver(Arc<Mutex<Seen>>);
 
 impl FaultsObserver {
+    pub(super) fn exits(&self) -> Exits {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).exits.clone()
+    }
+
     /// The faults of `plan`, whose run has ended.
     pub(super) fn faults(&self, plan: &Plan) -> Faults {
-        let (hit, minorities) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let Seen { hit, minorities, .. } = &*self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut faults, mut with_effect) = (Faults::default(), BTreeSet::new());
         // Such a run is not exercised until a thread stalls.
         let needs_effect = plan.faults.iter().all(|fault| matches!(fault.inject, Inject::Stall(_)));
@@ -68,11 +83,12 @@ impl Observer for FaultsObserver {
     }
 
     fn observe_all(&mut self, events: &[Event]) {
-        let (hit, minorities) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let Seen { hit, minorities, exits } = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for event in events {
             minorities.observe(event);
             match &event.fact {
                 Fact::FaultStart { fault, nodes } if !nodes.is_empty() => drop(hit.insert(*fault, true)),
+                Fact::Exit { .. } => drop(exits.insert((event.node, event.at_ns))),
                 Fact::FaultEffect { fault, effect, .. } if effect.is_empty() => {
                     hit.entry(*fault).and_modify(|has_effect| *has_effect = false);
                 }

@@ -4,6 +4,7 @@
 //! change, and one of the calls that follow it on the same node. The same sync is then another step in a snapshot than in a request.
 
 use super::files;
+use super::happened::Exits;
 use serde::{Deserialize, Serialize};
 use sim::coverage::{self, Moment};
 use sim::fault::FilePattern;
@@ -33,8 +34,8 @@ pub(super) struct Step {
 pub(super) struct Steps(Vec<((String, FileCall), BTreeSet<FileCall>)>);
 
 impl Steps {
-    /// Those among the `moments` of a run of `plan`.
-    pub(super) fn of(plan: &Plan, moments: &[Moment]) -> Self {
+    /// Those among the `moments` of a run of `plan`. No step reaches past one of its `exits`.
+    pub(super) fn of(plan: &Plan, moments: &[Moment], exits: &Exits) -> Self {
         let (kinds, mut count) = (files::kinds(moments), 0);
         let (mut latest, mut all) = (BTreeMap::new(), BTreeMap::<_, BTreeSet<_>>::new());
         for Moment { at_ns, node, step } in moments {
@@ -46,6 +47,7 @@ impl Steps {
             if let Some((since_ns, change)) = latest.get(node).copied()
                 && at_ns - since_ns <= WITHIN_NS
                 && change != call
+                && exits.range((*node, since_ns)..(*node, *at_ns)).next().is_none()
             {
                 count += usize::from(all.entry((&own.role, change)).or_default().insert(call));
             }
@@ -83,7 +85,7 @@ mod tests {
     use sim::history::NodeIndex;
     use sim::plan::{DiskPlan, NetworkPlan, Workload};
 
-    /// The steps among calls of two nodes, each with its millisecond.
+    /// The steps among calls of two nodes, each with its millisecond. The second node restarts at 950 ms.
     fn steps(calls: &[(u64, u32, &'static str, &str)]) -> Vec<String> {
         let node = |name| {
             serde_json::json!({"name": name, "role": "db", "cores": 1, "memory-bytes": 1, "domains": {}, "clock-offset": "0s",
@@ -103,11 +105,14 @@ mod tests {
             let next = next.map(|(name, file)| format!(", {name} {file}")).unwrap_or_default();
             format!("{name} {file}{next}")
         };
-        Steps::of(&serde_json::from_value(plan).unwrap(), &moments).all().map(words).collect()
+        Steps::of(&serde_json::from_value(plan).unwrap(), &moments, &[(NodeIndex(1), 950_000_000)].into())
+            .all()
+            .map(words)
+            .collect()
     }
 
     #[test]
-    fn a_call_belongs_to_the_latest_recent_change_on_its_own_node() {
+    fn a_call_belongs_to_the_latest_recent_change_of_its_own_process() {
         let calls = [
             (0, 0, "fsync", "/d/log"),
             (1, 0, "create", "/d/7.tmp"),
@@ -118,6 +123,7 @@ mod tests {
             (900, 0, "write", "/d/log"),
             (901, 1, "create", "/d/8.tmp"),
             (902, 1, "rename", "/d/8.snap"),
+            (960, 1, "write", "/d/lock"),
         ];
         let expected = [
             "create /d/*.tmp, rename /d/*.snap",

@@ -203,7 +203,11 @@ impl<'a> Work<'a> {
         }
         let result = RunResult::Ended(Box::new(summary));
         let logged = logs.map(|logs| logs.logged(plan)).unwrap_or_default();
-        let steps = if self.is_sweep { Steps::of(plan, &first.coverage.moments) } else { Steps::default() };
+        let steps = if self.is_sweep {
+            Steps::of(plan, &first.coverage.moments, &faults.exits())
+        } else {
+            Steps::default()
+        };
         Ok(Made { result, faults: faults.faults(plan), logged, steps })
     }
 

@@ -87,6 +87,8 @@ impl Faults<'_> {
 
     /// Adds faults at rare steps, of which about `count` happen: `kills`, or a full disk if the recipe has that.
     pub(super) fn add_at_rare_steps(&mut self, kills: &[Kind], count: u64) {
+        // A walk often ends early, and these must not prolong it.
+        self.span_ns[1] = self.span_ns[1].min(self.strike.over_ns.max(self.span_ns[0] + SECOND));
         let is_struck = |name: &str| self.system.roles.iter().any(|role| role.name == name);
         let aims = self.dense.aims.choose((&self.recipe.kinds, count), is_struck, &mut self.rng);
         // These hit steps that no run has shown yet.

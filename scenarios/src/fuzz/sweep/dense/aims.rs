@@ -10,7 +10,9 @@ use sim::rng::Stream;
 use std::collections::BTreeMap;
 
 /// The most steps at which a run waits. Each makes its plan longer.
-const AIMS_MOST: usize = 40;
+const AIMS_MOST: usize = 64;
+/// Steps that less than one in this many runs take count alike. The rarest are often mere coincidences of two threads.
+const RARE: u64 = 4;
 /// The calls that a full disk can refuse.
 const NEED_SPACE: [&str; 3] = ["create", "write", "truncate"];
 
@@ -50,7 +52,11 @@ impl Aims {
                 let aim = (step.clone(), *kind);
                 let hits = self.hits.get(&aim).copied().unwrap_or(0);
                 // Runs that are under way have made their choice too, so chance keeps the next ones from repeating it.
-                ((2 * hits + 1) * runs * rng.below(100..200), aim, *runs as f64 / self.runs as f64)
+                (
+                    (2 * hits + 1) * self.runs.max(RARE * runs) * rng.below(100..200),
+                    aim,
+                    *runs as f64 / self.runs as f64,
+                )
             });
             all.extend(weighed.min_by_key(|(weight, ..)| *weight));
         }

@@ -184,7 +184,12 @@ const ALL: [Style; 10] = [
         name: "calls",
         turns: [2, 6, 1],
         order: Order::Calls,
-        kinds: Kinds::Drawn { restarts: 1.0, others: &[FullDisk], counts: &[0, 1] },
+        kinds: Kinds::InTurn(&[
+            &[PowerLoss, Stop],
+            &[Crash, FullDisk],
+            &[Crash, Stop],
+            &[PowerLoss, FullDisk],
+        ]),
         triggers: &[(Trigger::RareSteps, 1.0), (Trigger::Operations, 1.0)],
         beats: 32,
         load: Load::Quiet,
