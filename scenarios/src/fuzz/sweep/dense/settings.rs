@@ -16,7 +16,7 @@ use sim::stack::{FILE_SYSTEM, Stack, program_roles};
 pub(in crate::fuzz::sweep) const PLAIN: u64 = OPENERS.len() as u64;
 /// The least and the most runs that share the next settings. A boot costs about as much as three of a run's restarts.
 const SHARING: (u64, u64) = (4, 32);
-/// One in this many sets has each [variation](variations), and stalls. Neither divides the length of a round of styles.
+/// One in this many sets has each [variation](variations), and stalls.
 const VARIED: u64 = 5;
 const STALLED: u64 = 7;
 const HURRY: &str = "workload.hurry";
@@ -59,8 +59,9 @@ impl Draw<'_> {
     /// none or to most.
     fn is_turn_of(&self, name: &str, period: u64) -> bool {
         let number = self.set.filter(|_| !self.is_late(name)).map_or(self.number, |(_, set)| set);
-        number % period
-            == Stream::named(self.system.plan.seed, &format!("sweep/turn/{name}")).below(0..period)
+        let first = Stream::named(self.system.plan.seed, &format!("sweep/turn/{name}")).below(0..period);
+        // The place moves on, or it could always meet the same style.
+        number % period == (first + number / period) % period
     }
 
     /// The plan without its faults, and without what `is_avoided`.
