@@ -376,7 +376,14 @@ impl Happened {
 
     /// A sentence for each version that was pushed during the run.
     pub(crate) fn versions(&self, plan: &Plan) -> Vec<String> {
-        let is_pushed = |version: &Version| !version.nodes.is_empty() && version.first_ns >= BEGUN_NS;
+        self.versions_until(plan, u64::MAX)
+    }
+
+    /// The same for those whose push began by `until_ns`.
+    pub(crate) fn versions_until(&self, plan: &Plan, until_ns: u64) -> Vec<String> {
+        let is_pushed = |version: &Version| {
+            !version.nodes.is_empty() && (BEGUN_NS..=until_ns).contains(&version.first_ns)
+        };
         let pushed = self.versions.iter().filter(|(_, version)| is_pushed(version));
         pushed
             .map(|(number, version)| {

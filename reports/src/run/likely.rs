@@ -90,7 +90,7 @@ fn of(plan: &Plan, happened: &Happened, broken: &Broken) -> Option<Likely> {
         let hops = happened.hops.times(broken)?;
         let is_near =
             |fault: &Struck<'_>| hops.iter().any(|at_ns| fault.overlaps(*at_ns, at_ns + DIRECTLY_NS));
-        let evidence = format!("no other came within {} of a hop of that message", readable(DIRECTLY_NS));
+        let evidence = format!("no other came within {} after a hop of that message", readable(DIRECTLY_NS));
         Some(Likely { faults: alone(happened.struck().filter(is_near))?, evidence, node: None })
     } else if [store::LAW.name, linearizable::LAW.name].contains(&law) {
         let damage = happened.dated(broken, None)?;

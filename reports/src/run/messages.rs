@@ -19,7 +19,7 @@ struct Way {
     /// How a violation about the message begins. It has no ID of a request.
     title: String,
     times_ns: Vec<u64>,
-    /// Whether it met such a trouble.
+    /// Whether it met such a trouble, or was set aside.
     is_upset: bool,
 }
 
@@ -32,8 +32,11 @@ impl Hops {
             }
             Fact::Upset { is_over: true, .. } => self.upsets = self.upsets.saturating_sub(1),
             Fact::Upset { .. } | Fact::Hop { step: Hop::Poison, .. } => self.upsets += 1,
-            // Only the last look at the stores finds that a message was set aside.
-            Fact::Hop { message, step, at_ns, .. } if *step != Hop::SetAside => {
+            // That is a violation only if the law has found no fault that explains it.
+            Fact::Hop { message, step: Hop::SetAside, .. } => {
+                self.ways.entry(*message).and_modify(|way| way.is_upset = true);
+            }
+            Fact::Hop { message, at_ns, .. } => {
                 let Some(way) = self.ways.get_mut(message) else { return };
                 way.times_ns.push(*at_ns);
                 way.is_upset |= self.upsets > 0;

@@ -38,8 +38,14 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
 /// faults before the violation count.
 fn suspects(run: &Subject<'_>, broken: &Broken) -> Vec<String> {
     let (plan, happened) = (run.plan, run.happened);
-    let poison = cause::poison(plan, happened).map(|what| format!("poison ({what})"));
-    let push = happened.versions(plan).into_iter().next().map(|what| format!("the config push ({what})"));
+    let is_poison_late = happened.has_poison(0..=u64::MAX) && !happened.has_poison(0..=broken.at_ns);
+    let poison =
+        cause::poison(plan, happened).filter(|_| !is_poison_late).map(|what| format!("poison ({what})"));
+    let push = happened
+        .versions_until(plan, broken.at_ns)
+        .into_iter()
+        .next()
+        .map(|what| format!("the config push ({what})"));
     let mut faults = Vec::from_iter(happened.struck().filter(|fault| fault.from_ns <= broken.at_ns));
     let near = happened.dated(broken, run.summary.outage).map(|damage| damage.faults).unwrap_or_default();
     if faults.iter().any(|fault| near.contains(&fault.index)) {
