@@ -308,7 +308,9 @@ impl<'a> Dense<'a> {
         let plan = strike.plan(system);
         let added = &plan.faults[system.plan.faults.len()..];
         let hit = aimed.into_iter().filter(|(index, _)| entry.faults.happened.contains(&added[*index].name));
-        self.aims.note(&entry.steps, hit.map(|(_, aim)| aim));
+        if !strike.is_prolonged() {
+            self.aims.note(&entry.steps, hit.map(|(_, aim)| aim));
+        }
         let added = added.iter();
         let broken = causes::in_order(summary);
         let until_ns = broken.first().map_or(u64::MAX, |first| first.at_ns);

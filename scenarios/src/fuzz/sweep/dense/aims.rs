@@ -3,6 +3,8 @@
 //!
 //! A fault that waits in vain costs nothing. So each run waits at many rare steps, and the first to get into a rare situation
 //! is hit there. After its restart, a node often tries again, and the next fault hits it one step later.
+//!
+//! A run that the host disturbs or that reaches its cap of CPU time shows no steps, so later runs then aim elsewhere.
 
 use super::kind::Kind;
 use crate::fuzz::steps::{Step, Steps};

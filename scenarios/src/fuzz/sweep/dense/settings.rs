@@ -59,9 +59,9 @@ impl Draw<'_> {
     /// none or to most.
     fn is_turn_of(&self, name: &str, period: u64) -> bool {
         let number = self.set.filter(|_| !self.is_late(name)).map_or(self.number, |(_, set)| set);
-        let first = Stream::named(self.system.plan.seed, &format!("sweep/turn/{name}")).below(0..period);
-        // The place moves on, or it could always meet the same style.
-        number % period == (first + number / period) % period
+        // Each stretch draws its place anew, or it could always meet the same style or variation.
+        let stretch = format!("sweep/turn/{name}/{}", number / period);
+        number % period == Stream::named(self.system.plan.seed, &stretch).below(0..period)
     }
 
     /// The plan without its faults, and without what `is_avoided`.
