@@ -139,6 +139,7 @@ pub const O_NONBLOCK: u64 = 0o4000;
 pub const O_ASYNC: u64 = 0o20_000;
 pub const O_DIRECT: u64 = 0o40_000;
 pub const SEEK_CUR: u64 = 1;
+pub const SEEK_END: u64 = 2;
 pub const F_GETFL: u64 = 3;
 pub const F_SETFL: u64 = 4;
 pub const F_DUPFD: u64 = 0;

@@ -46,7 +46,7 @@ pub unsafe fn answer(number: i64, a: &[u64; 6]) -> Option<isize> {
             return None;
         }
         let result = match number {
-            call::lseek if may(may::SEEK) => raw(number, *a),
+            call::lseek if may(may::SEEK) && a[2] <= SEEK_END => raw(number, *a),
             call::ioctl if may(may::SEEK | may::DENY_TERMINAL) && a[1] == TCGETS => ENOTTY,
             call::epoll_wait if finds_nothing(a) => 0,
             call::epoll_pwait if a[4] == 0 && finds_nothing(a) => 0,

@@ -483,3 +483,15 @@ fn direct_writes_reach_the_disk_without_a_sync() {
         assert_eq!(world.run(seed).output("a"), ["0", "16384"]);
     }
 }
+
+#[test]
+fn a_sparse_file_shows_none_of_the_hosts_holes_and_keeps_its_content_through_a_power_loss() {
+    needs_programs!();
+    let script = "import os, time\n\
+        f = os.open('f', os.O_RDWR | os.O_CREAT)\n\
+        if not os.fstat(f).st_size: os.pwrite(f, b'x', 1 << 20); os.ftruncate(f, 1 << 22); os.sync()\n\
+        print(os.lseek(f, 7, os.SEEK_DATA), os.lseek(f, 0, os.SEEK_HOLE), os.pread(f, 1 << 23, 0).strip(bytes(1)), flush=True)\n\
+        time.sleep(9)";
+    let world = World::new(4).python("a", script).fault("2s..3s", r#"{"power-loss": {"nodes": ["a"]}}"#);
+    assert_eq!(world.run(1).output("a")[..2], ["7 4194304 b'x'"; 2]);
+}

@@ -109,6 +109,15 @@ impl Thread {
         let asked = Reply::Finish(call::lseek, args);
         let Ok(open) = self.open(args[0]) else { return Ok(asked) };
         match &open.kind {
+            // Where holes are depends on the host's file system. Linux lets a file system say that a file has none.
+            FileKind::File(file) if [libc::SEEK_DATA, libc::SEEK_HOLE].contains(&(args[2] as i32)) => {
+                let length = file.length();
+                if args[1] >= length {
+                    return Err(Errno(libc::ENXIO));
+                }
+                let to = if args[2] as i32 == libc::SEEK_DATA { args[1] } else { length };
+                Ok(Reply::Finish(call::lseek, [args[0], to, libc::SEEK_SET as u64, 0, 0, 0]))
+            }
             FileKind::File(_) => Ok(asked),
             FileKind::Folder(folder) if args[2] as i32 == libc::SEEK_SET => {
                 folder.position.set(args[1] as usize);
