@@ -263,7 +263,6 @@ impl<'a> Dense<'a> {
         let span_ns = match style.load {
             _ if style.beats <= SHORT_BEATS => style.beats * beat_ns,
             _ if system.is_harness() => system.drive_ns(),
-            _ if style.order == Order::Sequence => style.beats * beat_ns,
             _ if is_own => {
                 system.at(85).saturating_sub(from_ns).clamp(style.beats / 2 * beat_ns, OWN_SPAN_NS)
             }

@@ -22,8 +22,6 @@ const RESTARTS_MOST: u64 = 10;
 const BEATS_PER_AIM: u64 = 3;
 /// The share of faults of links that also hit those to a harness's drivers. In the others, a lone member still gets requests.
 const DRIVERS_SHARE: f64 = 0.3;
-/// The fewest restarts of two kinds that have each order of three.
-const SEQUENCE: usize = 10;
 /// Small steps of a clock, and large ones. Those end what a topic's options promise for a time, such as its deduplication.
 const CLOCK_STEPS_S: [[i64; 3]; 2] = [[-20, -5, 20], [-300, 300, 2 * 86_400]];
 
@@ -56,9 +54,6 @@ impl Faults<'_> {
             (_, []) => {}
             (Order::Relay, [kind]) => self.add_relay(members, *kind),
             (Order::Walk, _) => self.add_walk(members),
-            (Order::Sequence, [kill, Kind::Stop]) if self.slot_ns() >= 2 * recipe.beat_ns => {
-                self.add_restarts(*kill)
-            }
             (Order::Calls, _) if !kills.is_empty() => self.add_calls(&kills),
             _ => self.add_bursts(),
         }
@@ -77,23 +72,6 @@ impl Faults<'_> {
                 (self.strike.over_ns.max(self.span_ns[1]), Inject::PowerLoss(on(&self.system.nodes())));
             self.add_within([at_ns, self.failover_ns], MILLISECOND, DOWN_NS, all);
         }
-    }
-
-    /// The time from one restart of a sequence to the next.
-    fn slot_ns(&self) -> u64 {
-        (self.span_ns[1] - self.span_ns[0]) / SEQUENCE as u64 / MILLISECOND * MILLISECOND
-    }
-
-    /// Restarts one node again and again, so that each order of three stops and `kill`s occurs.
-    fn add_restarts(&mut self, kill: Kind) {
-        let ((_, node), slot_ns) = (self.any_node(), self.slot_ns());
-        for (step, kind) in (0..).zip(sequence(kill, &mut self.rng)) {
-            let inject = self.inject(kind, std::slice::from_ref(&node));
-            // A stop that isn't done by the fault's end becomes a kill.
-            let length_ns = self.jittered(slot_ns, if kind == Kind::Stop { &[50] } else { &[5, 10, 20] });
-            self.strike = self.strike.clone().at(self.span_ns[0] + step * slot_ns, length_ns, inject);
-        }
-        self.strike = self.strike.clone().followed_by(slot_ns);
     }
 
     /// A time of about one of these `percents` of `unit_ns`.
@@ -253,29 +231,6 @@ impl Faults<'_> {
                 by_ns: self.about(&[2, 10, 40]),
                 jitter_ns: 0,
             }),
-        }
-    }
-}
-
-/// Stops and `kill`s that have each order of three.
-fn sequence(kill: Kind, rng: &mut Stream) -> Vec<Kind> {
-    // As a ring, these have each order once.
-    let ring = [Kind::Stop, Kind::Stop, Kind::Stop, kill, Kind::Stop, kill, kill, kill];
-    let first = rng.below(0..ring.len() as u64) as usize;
-    ring.into_iter().cycle().skip(first).take(SEQUENCE).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use std::collections::BTreeSet;
-
-    #[test]
-    fn a_sequence_of_restarts_has_each_order_of_three_wherever_it_begins() {
-        for seed in 0..40 {
-            let kinds = sequence(Kind::Crash, &mut Stream::named(seed, "restarts"));
-            let words = Vec::from_iter(kinds.into_iter().map(Kind::word));
-            assert_eq!(BTreeSet::from_iter(words.windows(3)).len(), 8, "{words:?}");
         }
     }
 }

@@ -45,8 +45,6 @@ pub(super) enum Order {
     Walk,
     /// A walk in which each leader loses its quorum, and then hands over to a member that has just caught up.
     Relay,
-    /// One node is stopped and killed in every order, since a start finds on its disk what earlier restarts have left.
-    Sequence,
     /// One kill at a system call after the other.
     Calls,
     /// As the scenario's `workload.plain-faults` say.
@@ -176,7 +174,7 @@ const WALK: Style = Style {
     ..BURSTS
 };
 
-const ALL: [Style; 10] = [
+const ALL: [Style; 9] = [
     BLACKOUT,
     WALK,
     // A kill can only interrupt code that runs, and with little data each of its steps is hit more often.
@@ -208,19 +206,6 @@ const ALL: [Style; 10] = [
     },
     BURSTS,
     CONTENTION,
-    // Options decide what is kept in files.
-    Style {
-        name: "restarts",
-        turns: [1, 1, 0],
-        order: Order::Sequence,
-        kinds: Kinds::InTurn(&[&[Crash, Stop], &[PowerLoss, Stop]]),
-        targets: &[Target::Same],
-        triggers: &[],
-        beats: 32,
-        wide: Some(OPTIONS),
-        small: Some(WRITES_PER_KEY),
-        ..BURSTS
-    },
     // A leader soon notices that it is alone, and a write must reach it before that.
     Style {
         name: "relay",
