@@ -317,6 +317,14 @@ mod tests {
     }
 
     #[test]
+    fn a_full_sync_of_redis_begins_with_or_without_an_rdb_channel() {
+        for line in ["Full resync from master: 99e7:0", "PSYNC is not possible, initialize RDB channel."] {
+            let lines = [(NodeIndex(0), line)];
+            assert_eq!(counted("redis", "catch-ups by snapshot", &lines), (0, true), "{line}");
+        }
+    }
+
+    #[test]
     fn the_lines_of_products_end_their_activities() {
         for (product, name, lines, times) in [
             ("nats", "snapshots of the metadata", "Metalayer blocking snapshot took 0.001s", 1),

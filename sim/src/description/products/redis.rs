@@ -21,7 +21,7 @@ pub const ROW: Product = Product {
             .after(&["append only file rewriting started"])
             .unless(&["AOF rewrite terminated with error", "AOF rewrite terminated by"]),
         Activity::new("catch-ups by snapshot", &["REPLICA sync: Finished with success"])
-            .after(&["Full resync from"])
+            .after(&["Full resync from", "PSYNC is not possible, initialize RDB channel"])
             .unless(&["REPLICA sync started"]),
         Activity::new("truncations", &["Truncating the AOF", "Successfully truncated AOF"]),
     ],
