@@ -1,4 +1,7 @@
 //! The losses that a product's manual allows, and the messages that each of them may take.
+//!
+//! A power loss may take a message that was published before it, and isn't older than the oldest unsynced data of the nodes that
+//! lost power. Those nodes must be a majority of the log's replicas, unless an operator has taken replicas away.
 
 use super::state::Log;
 use super::upsets::{DEPOSED_WITHIN_NS, Upsets};

@@ -1,4 +1,8 @@
 //! When a replica of a log may be outdated: in a fault or an operator's change, and afterwards until it has caught up.
+//!
+//! A former leader, a new one or a restarted replica may then deny its newest messages, show removed ones, and refuse messages by
+//! its old state. It may never skip a message before one that it shows, or ignore a condition. A follower is only held to what it
+//! has shown itself.
 
 use super::state::Log;
 use crate::tolerances::LAG_NS;

@@ -1,4 +1,6 @@
 //! A request succeeds only if its conditions hold, and is refused only if one doesn't.
+//!
+//! A store that calls a revision compacted must never serve it again, and can't have compacted its newest one.
 
 use super::history::History;
 use super::requests::{Attempt, End, Mark, Requirement};
