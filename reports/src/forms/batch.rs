@@ -38,6 +38,8 @@ pub(crate) struct Failure {
     pub(crate) message: String,
     /// The hops of the message that shows it, and the cure.
     pub(crate) story: Vec<String>,
+    /// The other ways in which its runs harm messages, each of which has a cure of its own.
+    pub(crate) others: Vec<String>,
     /// Whether they reached a limit, and so have no verdict.
     pub(crate) is_error: bool,
     /// Faults and changed settings of the first run, if its plan is at hand.
@@ -296,6 +298,7 @@ impl<'a> Batch<'a> {
             lines.extend(one.leads.iter().map(|lead| format!("     {lead}")));
             lines.extend(self.shrink(one).map(|command| format!("     Next: {command}")));
             lines.extend(one.story.iter().map(|line| format!("     {line}")));
+            lines.extend(one.others.iter().map(|other| format!("     also: {}", brief(other))));
             lines.extend(one.cause.iter().map(|cause| format!("     {cause}")));
             lines.extend(one.outage.map(|outage| format!("     outage: {outage}")));
             lines.extend(one.which().map(|seeds| format!("     {seeds}")));

@@ -12,6 +12,8 @@ pub(crate) struct Hops {
     ways: BTreeMap<u64, Way>,
     /// Number of the troubles that go on and that no plan lists: refused writes, a second consumer, and poison.
     upsets: u32,
+    /// For each place in a broker's log, the first message that was confirmed there.
+    places: BTreeMap<String, u64>,
 }
 
 #[derive(Clone, Debug)]
@@ -19,7 +21,7 @@ struct Way {
     /// How a violation about the message begins. It has no ID of a request.
     title: String,
     times_ns: Vec<u64>,
-    /// Whether it met such a trouble, or was set aside.
+    /// Whether it met such a trouble, was set aside, or got the place of a message that the broker had lost.
     is_upset: bool,
 }
 
@@ -36,10 +38,13 @@ impl Hops {
             Fact::Hop { message, step: Hop::SetAside, .. } => {
                 self.ways.entry(*message).and_modify(|way| way.is_upset = true);
             }
-            Fact::Hop { message, at_ns, .. } => {
+            Fact::Hop { message, step, place, at_ns, .. } => {
+                let is_reused = *step == Hop::Confirmed
+                    && !place.is_empty()
+                    && self.places.entry(place.clone()).or_insert(*message) != message;
                 let Some(way) = self.ways.get_mut(message) else { return };
                 way.times_ns.push(*at_ns);
-                way.is_upset |= self.upsets > 0;
+                way.is_upset |= self.upsets > 0 || is_reused;
             }
             _ => {}
         }

@@ -53,7 +53,8 @@ const AFTERMATH: Duration = Duration::from_secs(3);
 const LAST_LOOK: Duration = Duration::from_secs(10);
 
 const NO_MESSAGE: &str = "no message flows. Messages can come from a producer in the file that keeps running, from a `sample` \
-    message in hogwash.toml, or from recorded requests in `hogwash survive`. To test a broker or store alone, name a `client`";
+    message in hogwash.toml, or from recorded requests in `hogwash survive`. To test a broker or store alone, name a `client`. \
+    If a program fails at its start, `hogwash events latest --kind note` shows why";
 const SCRIPTS: &str = "Your programs run scripts in Redis. If those keep the queue, only `survive` can judge it, by the requests \
     that queue jobs";
 

@@ -38,6 +38,8 @@ pub(super) enum Cause {
     Store(String),
     /// The broker has confirmed the message, and gone down.
     Broker(String),
+    /// The broker went down at this time, and then gave it the place of a message that the consumer had got.
+    Rewound(String, u64),
     /// The producer has asked for no confirmation.
     Unconfirmed(String),
     /// The consumer has got later messages, and never this one.
@@ -84,6 +86,7 @@ impl Cause {
             Self::Acknowledged(_) | Self::Taken(_) | Self::Rejected(_) => "lost by the consumer",
             Self::Store(_) => "lost by the store",
             Self::Broker(_) => "lost by the broker",
+            Self::Rewound(..) => "skipped after a loss by the broker",
             Self::Unconfirmed(_) => "lost without a confirmation",
             Self::Skipped => "never delivered",
             Self::Pending(_) => "stuck without an acknowledgement",
@@ -99,7 +102,7 @@ impl Cause {
     pub(super) fn harm(&self) -> Harm {
         match self {
             Self::Doubled(_) => Harm::Doubled,
-            Self::Broker(_) => Harm::BrokerLoss,
+            Self::Broker(_) | Self::Rewound(..) => Harm::BrokerLoss,
             Self::Unconfirmed(_) => Harm::Unconfirmed,
             _ => Harm::Lost,
         }
@@ -320,8 +323,13 @@ impl Troubles {
         if let Some(poison) = poison.take_if(|poison| poison.is_repeated || !is_moving) {
             return Loss::Failure(Cause::Halted(Some(poison)));
         }
+        if passed_ns.is_none() && is_moving {
+            return Loss::Backlog;
+        }
+        if let Some(exit) = self.rewinding(ledger, case).filter(|_| deliveries.is_empty()) {
+            return Loss::Failure(Cause::Rewound(exit.node.clone(), exit.at_ns));
+        }
         Loss::Failure(match (deliveries.last(), broker) {
-            _ if passed_ns.is_none() && is_moving => return Loss::Backlog,
             (Some(last), _) if deliveries.len() >= RETRIES_LEAST => {
                 let is_over = passed_ns.is_some() && last.at_ns < sent.at_ns.midpoint(now_ns);
                 (if is_over { Cause::GivenUp } else { Cause::Retried })(last.party.clone(), deliveries.len())
@@ -336,6 +344,18 @@ impl Troubles {
             _ if poison.is_some() && flow.channel == Channel::Topic => Cause::Halted(poison),
             _ => Cause::Skipped,
         })
+    }
+
+    /// The exit of the broker after which it gave `message` the place of one that the consumers of `effect` had got.
+    fn rewinding(
+        &self,
+        ledger: &Ledger,
+        (flow, effect, message): (&Flow, &Effect, &Message),
+    ) -> Option<&Exit> {
+        let confirmed = message.last(&[Hop::Confirmed])?;
+        let earlier = ledger.places.get(&confirmed.place).filter(|number| **number != message.number)?;
+        let delivery = self.at_consumer(ledger.messages.get(earlier)?, effect, DELIVERIES).next()?;
+        self.exit(&flow.broker, delivery.at_ns, confirmed.at_ns)
     }
 
     /// The last poison that the consumers of `effect` have got and never settled, from any topic.

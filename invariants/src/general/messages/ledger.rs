@@ -13,6 +13,8 @@ pub struct Ledger {
     pub(super) totals: Vec<Total>,
     /// The numbers of the messages that are poison.
     pub(super) poison: Vec<u64>,
+    /// For each place in a broker's log, the first message that was confirmed there.
+    pub(super) places: BTreeMap<String, u64>,
 }
 
 #[derive(Debug)]
@@ -91,6 +93,9 @@ impl Ledger {
             }
             Fact::Hop { message, step, party, place, at_ns } => {
                 self.poison.extend((*step == Hop::Poison).then_some(*message));
+                if *step == Hop::Confirmed && !place.is_empty() {
+                    self.places.entry(place.clone()).or_insert(*message);
+                }
                 if let Some(message) = self.messages.get_mut(message) {
                     let flow = (*step == Hop::Delivered).then(|| self.flows.get_mut(&message.topic));
                     flow.into_iter().flatten().for_each(|flow| flow.is_acknowledged = true);

@@ -36,6 +36,9 @@ pub(super) fn headline(
             "is lost by the broker: {node} {} it, went down, and never delivered it afterwards",
             if message.has(&[Hop::Confirmed]) { "confirmed" } else { "had" }
         ),
+        Cause::Rewound(node, _) => format!(
+            "is skipped: {node} went down, lost the end of its log, and gave it a place that {consumer} had passed"
+        ),
         Cause::Unconfirmed(node) => {
             format!("is lost: {node} asked for no confirmation, and it never reached {consumer}")
         }
@@ -95,6 +98,9 @@ pub(super) fn evidence(
     let culprit = match cause {
         Cause::Store(node) | Cause::Broker(node) => {
             troubles.exits.iter().find(|exit| exit.node == *node && exit.at_ns >= from_ns)
+        }
+        Cause::Rewound(node, at_ns) => {
+            troubles.exits.iter().find(|exit| exit.node == *node && exit.at_ns == *at_ns)
         }
         _ => None,
     };

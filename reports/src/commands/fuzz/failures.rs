@@ -35,6 +35,8 @@ pub(super) fn failure(program: &Program, one: &fuzz::Failure, started: &Started,
         let broken = summary.violations.iter().find(|broken| broken.fingerprint == root.fingerprint)?;
         Some(crate::run::messages::story(broken).to_vec())
     });
+    let others =
+        one.broken.iter().skip(1).filter(|(other, _)| other.invariant == invariants::messages::LAW.name);
     let trouble = one.trouble.clone().unwrap_or_default();
     Failure {
         target: batch::target(&one.first),
@@ -42,6 +44,7 @@ pub(super) fn failure(program: &Program, one: &fuzz::Failure, started: &Started,
         laws: one.laws().map(str::to_owned).collect(),
         message: one.broken.first().map_or(trouble, |(root, _)| root.message.clone()),
         story: story.unwrap_or_default(),
+        others: others.map(|(other, _)| other.message.clone()).collect(),
         cause: match &one.first.strike {
             Some(strike) => strike.faults.clone(),
             None => run.as_ref().map(|run| cause(program, &run.plan, plan)).unwrap_or_default(),
