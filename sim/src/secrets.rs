@@ -14,7 +14,7 @@ use crate::history::Fact;
 use crate::text::{escape_placeholders, quoted};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
@@ -26,6 +26,8 @@ const SPLIT: &str = "|words";
 const WORDS: [&str; 6] = ["run", "entrypoint", "next", "env", "bad-env", "texts"];
 /// A text that was cut short may end with the start of a value. From this length on, that is hidden too.
 const START_BYTES_MIN: usize = 8;
+/// Up to this number of needles, searching a text for each is faster than looking up each of its positions.
+const FEW_NEEDLES: usize = 200;
 
 /// The secrets of a plan, by name.
 pub type Secrets = BTreeMap<String, Secret>;
@@ -138,6 +140,11 @@ fn reference_at(text: &str) -> Option<&str> {
     text[end..].starts_with('}').then(|| &text[..=end])
 }
 
+/// The first [`START_BYTES_MIN`] of `bytes` as a number, if it has that many.
+fn start(bytes: &[u8]) -> Option<u64> {
+    bytes.first_chunk::<START_BYTES_MIN>().copied().map(u64::from_le_bytes)
+}
+
 /// Replaces values by references, and back.
 #[derive(Clone, Default)]
 pub struct Mask {
@@ -145,6 +152,8 @@ pub struct Mask {
     texts: BTreeMap<String, String>,
     /// What is hidden. Of equal texts, the earlier one counts.
     needles: Vec<Needle>,
+    /// The indexes of the needles, by their [`start`].
+    by_start: BTreeMap<Option<u64>, Vec<usize>>,
     dumps: Vec<Arc<Dump>>,
     public: dump::Public,
 }
@@ -203,15 +212,35 @@ impl Mask {
             let is_hidden = !rule::is_given_away(name, &text) && (is_password || is_part || !is_word);
             for (form, text) in rule::forms(&text) {
                 let reference = reference(&format!("{label}{form}"));
-                let same = self.needles.iter().position(|needle| needle.text == text);
+                let alike = self.by_start.get(&start(text.as_bytes())).into_iter().flatten().copied();
+                let same = alike.filter(|index| self.needles[*index].text == text).min();
                 if is_hidden && same.is_none_or(|same| self.needles[same].is_part && !is_part) {
                     let needle =
                         Needle { text: text.clone(), reference: reference.clone(), is_word, is_part };
-                    self.needles.insert(same.unwrap_or(self.needles.len()), needle);
+                    self.insert(same.unwrap_or(self.needles.len()), needle);
                 }
                 self.texts.insert(reference, text);
             }
         }
+    }
+
+    fn insert(&mut self, at: usize, needle: Needle) {
+        if at < self.needles.len() {
+            for index in self.by_start.values_mut().flatten() {
+                *index += usize::from(*index >= at);
+            }
+        }
+        self.by_start.entry(start(needle.text.as_bytes())).or_default().push(at);
+        self.needles.insert(at, needle);
+    }
+
+    /// The short needles and those whose start is in `text`, in their order. No other can occur in it, whole or cut.
+    fn candidates(&self, text: &str) -> Vec<&Needle> {
+        let starts = text.as_bytes().windows(START_BYTES_MIN).map(start).chain([None]);
+        let known: BTreeSet<Option<u64>> = starts.filter(|key| self.by_start.contains_key(key)).collect();
+        let mut indexes: Vec<usize> = known.iter().flat_map(|key| &self.by_start[key]).copied().collect();
+        indexes.sort_unstable();
+        indexes.into_iter().map(|index| &self.needles[index]).collect()
     }
 
     /// Whether `reference` stands for a value.
@@ -256,7 +285,12 @@ impl Mask {
         let is_cut = text.contains('…');
         let may_occur =
             |needle: &&Needle| (hides_words || !needle.is_word) && (is_cut || text.contains(&needle.text));
-        let needles: Vec<&Needle> = self.needles.iter().filter(may_occur).collect();
+        // A pipeline may add a token for each of its messages.
+        let needles: Vec<&Needle> = if self.needles.len() <= FEW_NEEDLES {
+            self.needles.iter().filter(may_occur).collect()
+        } else {
+            self.candidates(text).into_iter().filter(may_occur).collect()
+        };
         if needles.is_empty() {
             return Cow::Borrowed(text);
         }
@@ -414,6 +448,25 @@ mod tests {
         let line = "postgres in production on 8000: true, /api/v1/shop/catalog";
         assert_eq!(mask.conceal(&format!("{line} cat")), format!("{line} {{secret:DB_PASSWORD}}"));
         assert_eq!(mask.reveal("{secret:PORT} {secret:OTHER}"), "8000 {secret:OTHER}");
+    }
+
+    #[test]
+    fn many_other_values_change_nothing() {
+        let (mut few, mut many) = (Mask::default(), Mask::default());
+        for (name, value) in [("URL", "amqp://u:first-password@mq"), ("PIN", "1234"), ("B", "first-password")]
+        {
+            few.add(name, value, true);
+            many.add(name, value, true);
+            for number in 0..FEW_NEEDLES {
+                many.add(&format!("{name}-{number}"), &format!("{number:08}-{name}"), true);
+            }
+        }
+        for text in
+            ["1234", "12345", "is first-password", "first-pa…", "first-p…", "amqp://u:first-password@mq", ""]
+        {
+            assert_eq!(many.conceal(text), few.conceal(text), "{text}");
+        }
+        assert_eq!(many.conceal("first-password 00000007-PIN"), "{secret:B} {secret:PIN-7}");
     }
 
     #[test]
