@@ -159,7 +159,7 @@ pub struct Trial {
     pub digest: String,
     /// By name. The empty name stands for the program itself, which may fail outside its tests.
     pub tests: BTreeMap<String, TestEnd>,
-    /// Its stalls or pauses.
+    /// Its stalls or pauses, in the order of their starts.
     pub held: Vec<Held>,
     /// What the program printed.
     pub output: Vec<String>,
@@ -187,7 +187,8 @@ impl Trial {
     /// What it did to the test `name`. A test with one thread may get pauses in place of stalls.
     pub fn kind_for(&self, name: &str) -> SeedKind {
         let span_ns = self.tests.get(name).map_or(0..0, |end| end.span_ns.clone());
-        let mut during = self.held.iter().filter(|held| span_ns.contains(&held.at_ns)).peekable();
+        let later = &self.held[self.held.partition_point(|held| held.at_ns < span_ns.start)..];
+        let mut during = later.iter().take_while(|held| held.at_ns < span_ns.end).peekable();
         if during.peek().is_some() && during.all(Held::is_pause) { SeedKind::Pauses } else { self.kind() }
     }
 
