@@ -67,7 +67,8 @@ fn keeps_writes(usual: &[Entry], varied: &[Entry], other: &[String]) -> bool {
 /// Only the team knows whether the application means to escape, cut or clean it.
 fn altered([before, now]: [&[Entry]; 2], [usual, unusual]: [&String; 2]) -> Vec<(String, String)> {
     let has = |entry: &Entry, path: &String, text: &String| {
-        entry.fields.iter().any(|(own, value)| own == path && value.as_ref() == Some(text))
+        let kept = crate::fields::short(text);
+        entry.fields.iter().any(|(own, value)| own == path && value.as_ref() == Some(&kept))
     };
     let stored = before.iter().filter(|entry| entry.part.is_lasting());
     let columns = stored.flat_map(|entry| entry.fields.iter().map(move |(path, _)| (entry, path)));
