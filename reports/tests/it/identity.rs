@@ -312,8 +312,9 @@ fn a_batch_in_which_no_run_passed_has_no_verdict() {
 fn memory_is_limited_for_each_run_with_its_programs() {
     needs_programs!();
     let place = place();
+    // Memory is read four times in a second of real time, so the run must go on for that long.
     let writes =
-        format!("{BUSY}head -c 40M /dev/zero >/data; sync; for step in $(seq 50); do sleep 0.01; done");
+        format!("{BUSY}head -c 40M /dev/zero >/data; sync; for step in $(seq 500); do sleep 0.01; done");
     let grows = format!("{BUSY}head -c 1500M /dev/zero | tail -c 1500M | wc -c");
     let ci = Checkout::new(place.path().join("ci"), &[("writes", &writes), ("grows", &grows)]);
     ci.expect("fuzz --seeds 4 --jobs 4 --memory-limit 130MiB -- ./writes", 0, &["4 passed"]);

@@ -306,7 +306,7 @@ fn a_review_of_manifests_ranks_cures_on_its_page() {
     let arguments =
         ["--frequencies", "ours.toml", "--seeds", "2", "--without", "jobs", "--without", "search"];
     let (code, lines) = imageless(folder.path(), "review", &arguments);
-    let [released, answer] = &lines[..] else { panic!("{lines:?}") };
+    let [answer] = &lines[..] else { panic!("{lines:?}") };
     assert_eq!(code, Some(0));
     // Each bad image takes all requests down for its two hours.
     assert!(
@@ -315,9 +315,8 @@ fn a_review_of_manifests_ranks_cures_on_its_page() {
     );
     // The one pod's host is lost 0.556 times a year, and the pod is replaced after 340 to 360 s.
     assert!((3.1..3.5).contains(&minutes(answer, "a host is lost")), "{answer}");
-    let review = &released["review"];
-    assert!((review["promised-hours"].as_f64().unwrap() - 0.556).abs() < 0.001, "{released}");
-    assert_eq!(review["simulated-hours"]["value"], answer["down-hours"]["value"]);
+    let promised_hours = answer["claims"][0]["formula"]["figure"]["value"].as_f64().unwrap() * 8_766.0;
+    assert!((promised_hours - 0.556).abs() < 0.001, "{answer}");
 
     let page = std::fs::read_to_string(folder.path().join(answer["page"].as_str().unwrap())).unwrap();
     let parts = [
@@ -382,7 +381,7 @@ fn a_stand_in_loses_its_data_unless_it_has_a_claim_or_is_a_cache() {
             ["review", "k8s.yaml", "--inputs", "ours.toml", "--seeds", "1", "--message-format", "json"];
         let (_, said) = hogwash(folder.path(), &review);
         let answer: Value =
-            serde_json::from_str(said.lines().nth(1).unwrap()).unwrap_or_else(|_| panic!("{said}"));
+            serde_json::from_str(said.lines().next().unwrap()).unwrap_or_else(|_| panic!("{said}"));
         let mut causes = answer["contributors"].as_array().unwrap().iter();
         causes.find(|cause| cause["measure"] == "loss").map(|cause| cause["per-year"].as_f64().unwrap())
     };

@@ -225,7 +225,7 @@ fn a_review_killed_and_interrupted_goes_on_without_loss_and_says_the_same_in_the
         if signal == "INT" {
             assert_eq!(output.status.code(), Some(130), "{output:?}");
             let errors = String::from_utf8(output.stderr).unwrap();
-            assert!(errors.contains("the same command continues from there"), "{errors}");
+            assert!(errors.contains("the same command continues from here"), "{errors}");
             assert!(errors.contains(&format!("{before} of them done before")), "{errors}");
             let line: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
             let failed = line["failed"].to_string();

@@ -169,7 +169,7 @@ fn the_sweep_of_a_compose_file_has_the_faults_of_its_seeds_in_the_runs_of_one_st
     needs_programs!();
     let Some(place) = Place::with(&[("compose.yaml", &etcd_with("ETCD_LOG_LEVEL: error"))]) else { return };
     // A tab separates the styles, since a space would end the argument.
-    let others = "blackout contention quick walk calls bursts restarts relay slow".replace(' ', "\t");
+    let others = "blackout contention quick walk calls bursts relay slow".replace(' ', "\t");
     let line = "fuzz compose.yaml --sweep --jobs 1 --time-limit 20s --set workload.operations= --store runs";
     place.expect(&format!("{line} --set workload.skip-styles={others}"), 0, &["dense runs by style: plain "]);
     let plans = std::fs::read_dir(place.0.path().join("runs/.sweep")).unwrap();

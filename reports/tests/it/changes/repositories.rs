@@ -55,6 +55,10 @@ fn a_command_that_fails_whenever_its_job_runs_again_is_not_the_changes() {
 #[ignore = "slow: it rehearses changes"]
 fn a_guessed_migration_counts_only_if_it_works_with_the_old_version() {
     needs_programs!();
+    // The guess calls it by this name, which Debian doesn't have.
+    if std::process::Command::new("python").arg("--version").output().is_err() {
+        return crate::skip::skip(format_args!("there is no python"));
+    }
     let old = format!("{SCRIPT}; sed -i 1d start.sh; (cat migrate.py; echo '# django') >manage.py");
     let Some(project) = Project::new(&old) else { return };
     project.run(&format!("{BREAK}; {ROLL_OUT}"), 1, &["manage.py migrate --noinput` ends with exit code 1"]);
