@@ -5,9 +5,6 @@ from typing import Any
 
 from arq.connections import RedisSettings
 
-# These releases of arq expect a loop, which Python no longer makes by itself.
-asyncio.set_event_loop(asyncio.new_event_loop())
-
 
 async def thumbnail(context: dict[str, Any], picture: str, width: int) -> str:
     await asyncio.sleep(1)  # Stands for the scaling.
