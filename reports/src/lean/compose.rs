@@ -15,7 +15,14 @@ pub(crate) fn with_declared(words: &[String]) -> Vec<String> {
     words.to_vec()
 }
 
-pub(crate) fn scenario(_: &Program, word: &str, _: bool) -> Result<Scenario> {
+#[derive(Clone, Copy)]
+pub(crate) enum Faults {
+    None,
+    All,
+    OfOneStyle,
+}
+
+pub(crate) fn scenario(_: &Program, word: &str, _: Faults) -> Result<Scenario> {
     bail!(programs::effects::lean_lacks(&format!("the importer for `{word}`")))
 }
 
