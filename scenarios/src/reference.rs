@@ -65,6 +65,17 @@ pub enum Shape {
     Open(Box<Shape>),
 }
 
+/// The key with this dotted `path`, such as `workload.rate`.
+pub(crate) fn find(stack: &dyn Stack, path: &str) -> Option<Key> {
+    let mut names = path.split('.');
+    let named = |keys: Vec<Key>, name: &str| keys.into_iter().find(|key| key.name == name);
+    let first = named(keys(stack), names.next()?)?;
+    names.try_fold(first, |table, name| match table.shape {
+        Shape::Table(keys) => named(keys, name),
+        _ => None,
+    })
+}
+
 /// Describes the keys, with nested tables indented. A key that several tables have is described where it
 /// first occurs.
 pub fn explain(stack: &dyn Stack) -> String {

@@ -197,6 +197,7 @@ fn a_longer_timeout_is_told_from_a_fix() {
     let plan = run["plan"].as_str().unwrap();
     folder.expect("fuzz latest", 1, &["1 run", "--around"]);
     folder.expect("replay latest --set db.nothing=1", 2, &["no setting"]);
+    folder.expect("run x.toml --set workload.rate=5/s", 2, &["is a key of the file", r#"rate = "50/s""#]);
     folder.expect("replay latest --set db.env=LIMIT=1", 1, &["same history"]);
     assert!(!std::fs::read_to_string(folder.0.path().join(plan)).unwrap().contains("LIMIT=1"));
     folder.expect(

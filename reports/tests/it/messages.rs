@@ -87,6 +87,21 @@ fn a_stuck_message_is_shown_by_its_id_and_replays() {
 
 #[test]
 #[ignore = "slow: it runs a pipeline"]
+fn a_batch_names_each_way_in_which_a_run_harms_messages() {
+    needs_programs!();
+    if !is_missing("redis") {
+        let drops_some = r#"db.call("PING") if key.endswith("7") else db.call("SET", key, cents)"#;
+        let pipeline =
+            Pipeline::new("pending", NO_POISON).edited(&[(r#"db.call("SET", key, cents)"#, drops_some)]);
+        let text = pipeline.says(FUZZ, 1, &[]);
+        let (_, summary) = text.split_once("FAIL pipeline").unwrap();
+        let harms = ["of orders is stuck", "also: message", "acknowledged it without its value"];
+        assert!(harms.iter().all(|harm| summary.contains(harm)), "{summary}");
+    }
+}
+
+#[test]
+#[ignore = "slow: it runs a pipeline"]
 fn a_correct_pipeline_holds_through_restarts_and_poison() {
     needs_programs!();
     if !is_missing("redis") {
