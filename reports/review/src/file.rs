@@ -21,6 +21,7 @@ pub use inputs::{Inputs, Needed, Safeguards, USUAL_CLAIM, USUAL_LOSS_CLAIM, Unsi
 pub use lasting::Lasting;
 pub use records::{Components, LogFile, Records};
 
+#[cfg(not(hogwash_lean))]
 pub(super) use event::among;
 
 use super::promise;

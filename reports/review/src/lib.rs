@@ -5,20 +5,24 @@
 //! incident logs, and [`calc`] answers from closed [`models`].
 //!
 //! Nothing here prints, reads a clock or has randomness without a seed.
+#![cfg_attr(
+    all(hogwash_lean, not(live)),
+    expect(dead_code, reason = "the lean build only checks a review's file")
+)]
 
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 mod alike;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod answer;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod batch;
 pub mod calc;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod compose;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod deployed;
 pub mod evidence;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod failing;
 #[cfg(not(live))]
 pub mod file;
@@ -28,37 +32,37 @@ pub mod known;
 #[cfg(not(live))]
 pub mod library;
 pub mod models;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod outcome;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod page;
 #[cfg(not(live))]
 pub mod promise;
 pub mod rare;
 #[cfg(not(live))]
 pub mod reference;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod replayed;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 mod replicas;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod restarts;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 mod rounds;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod servers;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod software;
 pub mod splitting;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod stalls;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod strata;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod study;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod words;
-#[cfg(not(live))]
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod worlds;
 
 pub use render::figures;
