@@ -11,7 +11,6 @@ use crate::diagnostics::{nearest, one_of};
 use crate::draws::{self, Open};
 use crate::error::ScenarioError;
 use crate::kinds::{self, FieldValue, Kind};
-use crate::reference;
 use crate::scenario::{
     FaultSpec, Harm, Injection, Scenario, Targets, Variant, When, is_of_own_role, stack_name,
 };
@@ -269,7 +268,8 @@ fn check_override(stack: &dyn Stack, name: &str, value: &str) -> Result<(), Scen
     let wrong = |reason| ScenarioError::Set { argument: format!("{name}={value}"), reason };
     let names = || stack.settings().iter().map(|setting| setting.name);
     let setting = stack.setting(name).ok_or_else(|| {
-        if let Some(key) = reference::find(stack, name) {
+        #[cfg(not(live))]
+        if let Some(key) = crate::reference::find(stack, name) {
             let line = key.example;
             return wrong(format!(
                 "`{name}` is a key of the file, and no setting: write it there, as in `{line}`"
