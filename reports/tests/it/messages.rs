@@ -90,10 +90,20 @@ fn a_stuck_message_is_shown_by_its_id_and_replays() {
 fn a_batch_names_each_way_in_which_a_run_harms_messages() {
     needs_programs!();
     if !is_missing("redis") {
-        let drops_some = r#"db.call("PING") if key.endswith("7") else db.call("SET", key, cents)"#;
-        let pipeline =
-            Pipeline::new("pending", NO_POISON).edited(&[(r#"db.call("SET", key, cents)"#, drops_some)]);
-        let text = pipeline.says(FUZZ, 1, &[]);
+        // After a restart, the consumer acknowledges some orders unread, and leaves others pending.
+        let careless = r#"
+            last = json.loads(fields[1])["id"][-1] if is_restarted else "f"
+            if last < "4":
+                broker.call("XACK", "orders", "billing", entry)
+            if last < "8":
+                continue
+            if BUG == "early-ack":"#;
+        let edits = [
+            ("    with contextlib", "    is_restarted = True\n    with contextlib"),
+            (r#""MKSTREAM")"#, r#""MKSTREAM"); is_restarted = False"#),
+            (r#"if BUG == "early-ack":"#, careless),
+        ];
+        let text = Pipeline::new("pending", NO_POISON).edited(&edits).says(FUZZ, 1, &[]);
         let (_, summary) = text.split_once("FAIL pipeline").unwrap();
         let harms = ["of orders is stuck", "also: message", "acknowledged it without its value"];
         assert!(harms.iter().all(|harm| summary.contains(harm)), "{summary}");
