@@ -23,8 +23,10 @@ impl Release {
     pub const V0_10: Self = Self { major: 0, minor: 10 };
     /// 0.11.0.
     pub const V0_11: Self = Self { major: 0, minor: 11 };
+    /// 0.12.0.
+    pub const V0_12: Self = Self { major: 0, minor: 12 };
     /// The release whose checks this build has. Between two releases, that is the next one.
-    pub const CURRENT: Self = Self::V0_11;
+    pub const CURRENT: Self = Self::V0_12;
 }
 
 impl fmt::Display for Release {
