@@ -41,8 +41,7 @@ fn the_raft_store_holds() {
     hogwash::test::holds(RaftStore, SCENARIO, 3);
 }
 
-/// Why the example never answers openraft with `Unreachable`, nor calls its `wait`: there, tokio chooses a
-/// branch at random. If this test fails, the seed controls tokio's choice, and both can be used.
+/// Why a service on `sim` can use neither an unbiased `select!` nor tokio's `watch`, which draws in the same way.
 #[test]
 fn which_branch_of_an_unbiased_select_is_tried_first_is_not_the_seeds_to_say() {
     let draws = || {
