@@ -64,8 +64,13 @@ pub(crate) enum Faults {
 }
 
 /// The scenario of the compose file `word`.
-pub(crate) fn scenario(program: &Program, word: &str, faults: Faults) -> Result<Scenario> {
-    let entry = Entry::find(program, Path::new(word), &ComposeArgs::default())?;
+pub(crate) fn scenario(
+    program: &Program,
+    word: &str,
+    flags: &ComposeArgs,
+    faults: Faults,
+) -> Result<Scenario> {
+    let entry = Entry::find(program, Path::new(word), flags)?;
     let (path, call) = (&entry.system, program.call());
     let selection = Selection { tests_cluster: true, ..entry.selection(program) };
     let is_cluster = || Project::read(path, &selection).map(|project| project.tests_servers());
@@ -76,6 +81,22 @@ pub(crate) fn scenario(program: &Program, word: &str, faults: Faults) -> Result<
         );
     }
     read(program, &entry, faults, true)
+}
+
+/// Reads the system at `path` as the other commands would, and returns its notes. Only `--build` builds it.
+pub(crate) fn check(program: &Program, path: &Path, flags: &ComposeArgs) -> Result<Vec<String>> {
+    let entry = Entry::find(program, path, flags)?;
+    let selection = Selection { tests_cluster: true, follows_messages: true, ..entry.selection(program) };
+    let selection = if import::is_kubernetes(&entry.system) { entry.selection(program) } else { selection };
+    let images = Images { sources: &program.images, may_build: flags.build };
+    let mut project = Project::read_with(&entry.system, &selection, Some(images))?;
+    if flags.build {
+        project.build(&program.common.store, true, &|line| eprintln!("{line}"))?;
+    }
+    let origin = project.scenario_path();
+    let text = project.scenario(origin.parent().unwrap_or(Path::new("")));
+    Scenario::parse(text.as_bytes(), &origin.display().to_string(), program.stack.as_ref())?;
+    Ok(project.notes.iter().cloned().chain(project.missing()).collect())
 }
 
 /// The scenario of the cluster in the compose file of `entry`, without faults.
@@ -114,27 +135,21 @@ pub(crate) fn add_lines_of_flows(
 }
 
 fn read(program: &Program, entry: &Entry, faults: Faults, follows_messages: bool) -> Result<Scenario> {
-    let (path, call) = (&entry.system, program.call());
+    let path = &entry.system;
     let say = |text: &str| {
         if !program.common.quiet {
             eprintln!("{text}");
         }
     };
     let selection = Selection { tests_cluster: true, follows_messages, ..entry.selection(program) };
-    let images = Images { sources: &program.images, may_build: entry.flags.build };
+    let images = Images { sources: &program.images, may_build: entry.flags.may_build() };
     let mut project = Project::read_with(path, &selection, Some(images))?;
     project.notes.iter().for_each(|note| say(&format!("note: {note}")));
     if let Some(missing) = project.missing() {
         bail!(missing);
     }
     let unbuilt = project.build(&program.common.store, entry.flags.build, &say)?;
-    if !unbuilt.is_empty() {
-        say(&format!(
-            "note: {} may lack libraries: `{call} init {}` writes hogwash.toml, whose `build = true` installs them",
-            unbuilt.join(", "),
-            sim::text::quoted(&path.display().to_string())
-        ));
-    }
+    project.lacking_builds(&unbuilt).iter().for_each(|note| say(&format!("note: {note}")));
     let origin = project.scenario_path();
     let text = project.scenario(origin.parent().unwrap_or(Path::new("")));
     let parse =

@@ -55,7 +55,7 @@ fn completed(flags: ComposeArgs, file: &ProjectFile) -> ComposeArgs {
     let or =
         |given: Vec<String>, declared: &[String]| if given.is_empty() { declared.to_vec() } else { given };
     ComposeArgs {
-        build: flags.build || file.build && !flags.no_build,
+        wants_build: flags.wants_build || file.build,
         files: file.system.iter().skip(1).cloned().chain(flags.files).collect(),
         profile: or(flags.profile, &file.profiles),
         without: or(flags.without, &file.without),

@@ -1,10 +1,10 @@
-//! `hogwash check`: checks scenario, plan and review files.
+//! `hogwash check`: checks the files of a system, and scenario, plan and review files.
 
 mod adapter;
 
-use crate::cli::CheckArgs;
+use crate::cli::{CheckArgs, ComposeArgs};
 use crate::exit::Exit;
-use crate::program::Program;
+use crate::program::{Program, render};
 use crate::pull;
 use crate::terminal::coloured;
 use anyhow::{Result, bail};
@@ -46,11 +46,11 @@ fn check_all(program: &Program, arguments: &CheckArgs) -> Result<Exit> {
     let mut exit = Exit::Success;
     for path in &arguments.files {
         if arguments.adapter {
-            let own = adapter::check(program, &path.to_string_lossy())?;
+            let own = adapter::check(program, &path.to_string_lossy(), &arguments.compose)?;
             exit = if own == Exit::Success { exit } else { own };
             continue;
         }
-        match read(program, path) {
+        match read(program, path, &arguments.compose) {
             Ok(Valid { what, digests }) if program.json() => {
                 let mut line = json!({"v": 1, "type": "checked", "path": path, "what": what, "problems": []});
                 if program.common.pull {
@@ -73,9 +73,19 @@ fn check_all(program: &Program, arguments: &CheckArgs) -> Result<Exit> {
     Ok(exit)
 }
 
-/// Detects the type of file: plans begin with their version, reviews have claims, everything else is a
+fn read(program: &Program, path: &Path, flags: &ComposeArgs) -> Result<Valid> {
+    if !crate::compose::is_file(&path.to_string_lossy()) || crate::compose::is_project_file(path) {
+        flags.refuse_for(&format!("`{}` itself", path.display()))?;
+        return Ok(read_own(program, path)?);
+    }
+    let notes = crate::compose::check(program, path, flags)?;
+    notes.iter().filter(|_| !program.common.quiet).for_each(|note| eprintln!("note: {note}"));
+    Ok(Valid { what: "system", digests: BTreeMap::new() })
+}
+
+/// Detects the type of one of hogwash's own files: plans begin with their version, reviews have claims, everything else is a
 /// scenario.
-fn read(program: &Program, path: &Path) -> Result<Valid, ScenarioError> {
+fn read_own(program: &Program, path: &Path) -> Result<Valid, ScenarioError> {
     let bytes = library::read_file(path)?;
     let (origin, stack) = (path.display().to_string(), program.stack.as_ref());
     let text = String::from_utf8_lossy(&bytes);
@@ -114,20 +124,20 @@ fn digests(
     if program.common.pull { pull::fetch_all(settings, &program.images) } else { Ok(BTreeMap::new()) }
 }
 
-fn report(program: &Program, path: &Path, error: &ScenarioError) {
+fn report(program: &Program, path: &Path, error: &anyhow::Error) {
     if !program.json() {
-        eprintln!("{}", error.render(coloured(program.common.color, &std::io::stderr())).trim_end());
+        eprintln!("{}", render(error, coloured(program.common.color, &std::io::stderr())).trim_end());
         return;
     }
-    let problems: Vec<_> = match error {
-        ScenarioError::Invalid(diagnostics) => diagnostics
+    let problems: Vec<_> = match error.downcast_ref() {
+        Some(ScenarioError::Invalid(diagnostics)) => diagnostics
             .placed()
             .map(|problem| {
                 json!({"file": problem.file, "line": problem.line, "column": problem.column, "message": problem.message,
                     "help": problem.help})
             })
             .collect(),
-        other => vec![json!({"file": path, "message": other.to_string()})],
+        _ => vec![json!({"file": path, "message": format!("{error:#}")})],
     };
     println!("{}", json!({"v": 1, "type": "checked", "path": path, "problems": problems}));
 }

@@ -9,6 +9,7 @@ pub(crate) mod runs;
 mod serve;
 #[cfg(not(live))]
 mod stored;
+mod system;
 mod values;
 
 #[cfg(not(any(live, hogwash_lean)))]
@@ -20,6 +21,7 @@ pub use runs::*;
 pub use serve::*;
 #[cfg(not(live))]
 pub use stored::*;
+pub use system::*;
 pub(crate) use values::{duration, setting};
 
 #[cfg(not(live))]
@@ -178,10 +180,11 @@ Examples:
 Examples:
   hogwash list")]
     List(ListArgs),
-    /// Check scenario, plan and review files, and hogwash.toml
+    /// Check a compose file, manifests, hogwash.toml, or scenario, plan and review files
     #[cfg(not(live))]
     #[command(after_help = "\
 Examples:
+  hogwash check compose.yaml
   hogwash check my-scenario.toml
   hogwash check --about cores")]
     Check(CheckArgs),

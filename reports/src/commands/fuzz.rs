@@ -37,6 +37,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
+    if !arguments.program.is_empty() {
+        arguments.compose.refuse_for("a command of tests")?;
+    } else if !crate::compose::with_declared(&arguments.scenarios)
+        .iter()
+        .any(|word| crate::compose::is_file(word))
+    {
+        arguments.compose.refuse_for("scenarios, plans or stored runs")?;
+    }
     if arguments.around {
         return around::around(program, arguments);
     }
@@ -144,7 +152,7 @@ fn show_software(program: &Program, batch: &Batch, is_sweep: bool) -> Result<()>
 
 fn select(program: &Program, arguments: &FuzzArgs, suites: Option<&suite::Suites<'_>>) -> Result<Selection> {
     let faults = if arguments.sweep { Faults::OfOneStyle } else { Faults::All };
-    let import = |word: &str| crate::compose::scenario(program, word, faults);
+    let import = |word: &str| crate::compose::scenario(program, word, &arguments.compose, faults);
     if let Some(suites) = suites {
         let selection = selection::select(program.stack.as_ref(), &suites.files(), &[], import)?;
         return Ok(Selection { regressions: Vec::new(), unreadable: Vec::new(), ..selection });
@@ -178,6 +186,7 @@ fn started(arguments: &FuzzArgs, selection: &Selection) -> Result<Started> {
         unreadable: selection.unreadable.clone(),
         arguments: std::env::args().skip(1).collect(),
         program: suite::portable(&arguments.program),
+        system: arguments.compose.line(),
     })
 }
 

@@ -34,7 +34,7 @@ pub(crate) fn import(program: &Program, arguments: &ImportArgs) -> Result<Exit> 
         }
     };
     let entry = Entry::find(program, &arguments.file, &arguments.compose)?;
-    let images = import::Images { sources: &program.images, may_build: entry.flags.build };
+    let images = import::Images { sources: &program.images, may_build: entry.flags.may_build() };
     let mut project = import::Project::read_with(&entry.system, &entry.selection(program), Some(images))?;
     let output = arguments.output.clone().unwrap_or_else(|| project.scenario_path());
     if import::ProjectFile::is_at(&output) {

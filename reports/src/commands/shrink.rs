@@ -191,11 +191,12 @@ fn begin(program: &Program, arguments: &ShrinkArgs) -> Result<Begun> {
     }
     let of_scenario = arguments.variant.is_some() || arguments.seed.is_some() || !arguments.set.is_empty();
     if of_scenario || selection::is_scenario(path) {
-        let scenario = super::run::scenario(program, path)?;
+        let scenario = super::run::scenario(program, path, &arguments.compose)?;
         let (variant, seed) = (arguments.variant.as_deref(), arguments.seed.unwrap_or(0));
         let plan = planner::plan(&scenario, stack, variant, seed, &arguments.set)?;
         return Ok(Begun { recorded: Recorded { plan, run: None }, origin: Some(path.to_owned()) });
     }
+    arguments.compose.refuse_for("a plan or a stored run")?;
     let recorded = replay::find(path, &program.store(), stack)?;
     let origin = recorded.run.as_ref().and_then(|(run, _)| reproduce::origin(run));
     Ok(Begun { recorded, origin })

@@ -1,5 +1,6 @@
 //! Compose files are recognised, so that their error names the cure. `hogwash.toml` is not.
 
+use crate::cli::ComposeArgs;
 use crate::program::Program;
 use anyhow::{Result, bail};
 use scenarios::ScenarioError;
@@ -22,8 +23,12 @@ pub(crate) enum Faults {
     OfOneStyle,
 }
 
-pub(crate) fn scenario(_: &Program, word: &str, _: Faults) -> Result<Scenario> {
+pub(crate) fn scenario(_: &Program, word: &str, _: &ComposeArgs, _: Faults) -> Result<Scenario> {
     bail!(programs::effects::lean_lacks(&format!("the importer for `{word}`")))
+}
+
+pub(crate) fn check(program: &Program, path: &Path, flags: &ComposeArgs) -> Result<Vec<String>> {
+    scenario(program, &path.to_string_lossy(), flags, Faults::None).map(|_| Vec::new())
 }
 
 pub(crate) fn add_lines_of_flows(

@@ -28,6 +28,8 @@ pub(crate) struct Rerun {
     variant: Option<String>,
     seed: u64,
     set: Vec<(String, String)>,
+    /// The flags of a compose file, each after a space.
+    system: String,
     /// The commit that it depends on, if any.
     commit: Option<String>,
 }
@@ -44,6 +46,7 @@ impl fmt::Display for Rerun {
         for (name, value) in &self.set {
             write!(formatter, " --set {}", quoted(&format!("{name}={value}")))?;
         }
+        formatter.write_str(&self.system)?;
         self.commit.iter().try_for_each(|commit| write!(formatter, " --commit {commit}"))
     }
 }
@@ -68,6 +71,8 @@ pub(crate) struct Started {
     pub(crate) arguments: Vec<String>,
     /// The command of its test program, if it has one.
     pub(crate) program: Vec<String>,
+    /// The flags of its compose files, each after a space.
+    pub(crate) system: String,
 }
 
 impl Started {
@@ -120,7 +125,8 @@ impl Started {
         let scenario = self.files.get(&run.scenario).unwrap_or(&run.scenario).clone();
         let commit = self.commit.clone().filter(|_| depends_on_commit(call, &scenario));
         let (call, variant, set) = (call.to_owned(), run.variant.clone(), self.set.clone());
-        Rerun { call, verb: "run", scenario, variant, seed: run.seed, set, commit }.to_string()
+        let system = if crate::compose::is_file(&scenario) { self.system.clone() } else { String::new() };
+        Rerun { call, verb: "run", scenario, variant, seed: run.seed, set, system, commit }.to_string()
     }
 }
 
@@ -243,7 +249,7 @@ fn rerun(call: &str, plan: &Plan, origin: Option<&str>, stack: &dyn Stack) -> Op
     }
     let commit = commit().filter(|_| depends_on_commit(call, name)).map(str::to_owned);
     let (call, scenario, variant) = (call.to_owned(), name.to_owned(), plan.variant.clone());
-    Some(Rerun { call, verb: "run", scenario, variant, seed: plan.seed, set, commit })
+    Some(Rerun { call, verb: "run", scenario, variant, seed: plan.seed, set, system: String::new(), commit })
 }
 
 pub(crate) use sim::text::quoted;

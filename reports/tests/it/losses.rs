@@ -197,7 +197,7 @@ fn the_next_command_for_a_compose_file_shrinks_its_seed() {
     std::fs::write(folder.0.path().join("compose.yaml"), compose).unwrap();
     let text = folder.says("fuzz compose.yaml --seeds 1 --jobs 1");
     let next = text.lines().find_map(|line| line.split_once("Next: ")?.1.split_once(' ')).expect(&text).1;
-    has(&folder.says(&format!("{next} --time-limit 1s --no-explain --jobs 1")), &["store: ", "  from "]);
+    has(&folder.says(&format!("{next} --no-explain --jobs 1")), &["store: ", "  from "]);
 }
 
 #[test]

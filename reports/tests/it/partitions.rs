@@ -47,8 +47,9 @@ impl Folder {
 
     /// The first sweep of a batch that ends at its first failure.
     fn sweep(&self) -> Value {
-        let (_, text) =
-            self.hogwash("fuzz x.toml --sweep --fail-fast --jobs 1 --quiet --message-format json");
+        let (_, text) = self.hogwash(
+            "fuzz x.toml --sweep --fail-fast --shrink-for 0s --jobs 1 --quiet --message-format json",
+        );
         serde_json::from_str::<Value>(text.lines().last().unwrap()).expect(&text)["sweeps"][0].take()
     }
 }

@@ -298,6 +298,17 @@ impl Project {
         needs_build.then_some("--build").into_iter().chain(needs_pull.then_some("--pull")).collect()
     }
 
+    /// What the `unbuilt` services may lack, and the flags that give it to them.
+    pub fn lacking_builds(&self, unbuilt: &[String]) -> Option<String> {
+        let engine = if self.lacks_images { "`--pull` lets Docker or Podman build them, and " } else { "" };
+        (!unbuilt.is_empty()).then(|| {
+            format!(
+                "{} may lack libraries: {engine}`--build` runs their Dockerfiles, on this host if no engine can",
+                unbuilt.join(", ")
+            )
+        })
+    }
+
     /// Builds the services without an image in the user's cache, and without the files of `store`. Unless `is_asked`, no command
     /// runs: only earlier builds are used, with fresh copies of their sources. Returns the names of the services that have none.
     pub fn build(&mut self, store: &Path, is_asked: bool, say: &dyn Fn(&str)) -> Result<Vec<String>> {
@@ -312,7 +323,7 @@ impl Project {
         say: &dyn Fn(&str),
     ) -> Result<Vec<String>> {
         let (mut unbuilt, say) = (Vec::new(), &|text: &str| say(&self.hidden.conceal(text)));
-        self.fallbacks.iter().for_each(|line| say(&sim::text::harmless(line)));
+        self.fallbacks.iter().filter(|_| is_asked).for_each(|line| say(&sim::text::harmless(line)));
         for service in &mut self.services {
             if let Some(recipe) = service.to_build() {
                 let built = match places {

@@ -56,10 +56,12 @@ fn beside_requests(report: &RunReport, has_no_answers: bool) -> Vec<Try> {
 }
 
 /// Tries the adapter of the scenario or compose file `word`.
-pub(super) fn check(program: &Program, word: &str) -> Result<Exit> {
+pub(super) fn check(program: &Program, word: &str, flags: &crate::cli::ComposeArgs) -> Result<Exit> {
     let scenario = match compose::is_file(word) {
-        true => compose::scenario(program, word, compose::Faults::None)?,
-        false => library::find(word, program.stack.as_ref())?,
+        true => compose::scenario(program, word, flags, compose::Faults::None)?,
+        false => {
+            flags.refuse_for("a scenario").and_then(|()| Ok(library::find(word, program.stack.as_ref())?))?
+        }
     };
     if *Workload::of(&scenario.settings) != Workload::ADAPTER {
         bail!("`{word}` has no adapter: set `client` to `adapter`, in `[workload]` or in `x-hogwash`");

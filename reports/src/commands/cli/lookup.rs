@@ -1,5 +1,6 @@
 //! Flags of the verbs that list, check and explain files and commands.
 
+use super::ComposeArgs;
 use clap::{Args, ValueEnum};
 use std::path::PathBuf;
 
@@ -47,7 +48,7 @@ pub enum ReferencePage {
 /// `check`.
 #[derive(Debug, Args, Default)]
 pub struct CheckArgs {
-    /// Scenario, plan or review files
+    /// Scenario, plan or review files, compose files, manifests, or their folders
     #[arg(required_unless_present_any = ["explain", "about"])]
     pub files: Vec<PathBuf>,
     /// Run the adapter of each scenario or compose file without faults, and say what is wrong with it
@@ -59,6 +60,9 @@ pub struct CheckArgs {
     /// Explain this key or kind of fault, such as `drain` or `power-loss`
     #[arg(long, value_name = "KEY")]
     pub about: Option<String>,
+    /// Flags for compose files.
+    #[command(flatten)]
+    pub compose: ComposeArgs,
 }
 
 /// `completions`.

@@ -1,10 +1,13 @@
 //! Flags of the verbs that make runs.
 
+#[cfg(not(live))]
+use super::ComposeArgs;
 use super::values::{duration, setting};
 use clap::Args;
 use std::path::PathBuf;
 
 /// `run`.
+#[cfg(not(live))]
 #[derive(Debug, Args)]
 pub struct RunArgs {
     /// A built-in scenario (see `hogwash list`), a path to a .toml file, or a compose file
@@ -39,6 +42,9 @@ pub struct RunArgs {
     /// The commit that this command is for; warns if the folder is at another
     #[arg(long, value_name = "HASH")]
     pub commit: Option<String>,
+    /// Flags for compose files.
+    #[command(flatten)]
+    pub(crate) compose: ComposeArgs,
 }
 
 /// `replay`.
@@ -148,6 +154,9 @@ pub struct FuzzArgs {
     /// Copy the results to this folder of an object store, and continue from those already there: file:///… or s3://…
     #[arg(long, value_name = "URL")]
     pub publish: Option<String>,
+    /// Flags for compose files.
+    #[command(flatten)]
+    pub(crate) compose: ComposeArgs,
 }
 
 #[cfg(not(live))]
@@ -242,6 +251,9 @@ pub struct ShrinkArgs {
     /// Runs at once [default: the number of cores]
     #[arg(long)]
     pub jobs: Option<usize>,
+    /// Flags for compose files.
+    #[command(flatten)]
+    pub(crate) compose: ComposeArgs,
 }
 
 #[cfg(not(live))]

@@ -105,8 +105,8 @@ fn built(
         ..arguments.compose.selection(&own_files(program, arguments), arguments.file.as_ref())
     };
     // The steps of a change depend on what its builds give.
-    let is_built = !arguments.list || change.is_some() && arguments.compose.build;
-    let images = Images { sources: &program.images, may_build: arguments.compose.build && is_built };
+    let is_built = !arguments.list || change.is_some() && arguments.compose.may_build();
+    let images = Images { sources: &program.images, may_build: arguments.compose.may_build() && is_built };
     let mut project = Project::read_with(Path::new(&arguments.system), &selection, Some(images))?;
     let flags = missing_flags(program, arguments, &project);
     let unbuilt = match project.missing().filter(|_| !arguments.list) {

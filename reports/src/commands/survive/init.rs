@@ -56,6 +56,8 @@ pub(crate) fn init(program: &Program, InitArgs { system, ci, compose }: &InitArg
         create(program, path, &(proposal.lines.join("\n") + "\n"))?;
         proposal.decided.iter().for_each(|line| say(program, &harmless(&format!("  {line}"))));
         open = proposal.open;
+        // The file has the other flags now, but it can't allow a build on the host.
+        survey.compose.build = compose.build;
     }
     if ci.is_some() {
         write_workflow(program, &folder, action.as_deref())?;

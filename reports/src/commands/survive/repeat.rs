@@ -18,20 +18,8 @@ pub(super) fn call(program: &Program) -> String {
 pub(crate) fn again(program: &Program, command: &str, arguments: &SurviveArgs) -> String {
     let (system, compose) =
         arguments.typed.clone().unwrap_or((arguments.system.clone(), arguments.compose.clone()));
-    let mut flags: Vec<(&str, String)> =
-        compose.files.iter().map(|file| ("--file", file.display().to_string())).collect();
-    flags.extend(arguments.from.iter().map(|from| ("--from", from.clone())));
+    let mut flags = Vec::from_iter(arguments.from.iter().map(|from| ("--from", from.clone())));
     flags.extend(arguments.dump.iter().map(|path| ("--dump", path.display().to_string())));
-    flags.extend(compose.profile.iter().map(|profile| ("--profile", profile.clone())));
-    flags.extend(compose.without.iter().map(|service| ("--without", service.clone())));
-    flags.extend(
-        compose
-            .dockerfile
-            .iter()
-            .map(|(service, path)| ("--dockerfile", format!("{service}={}", path.display()))),
-    );
-    flags.extend(compose.hosts.map(|hosts| ("--hosts", hosts.to_string())));
-    flags.extend(compose.zones.map(|zones| ("--zones", zones.to_string())));
     flags.extend(arguments.set.iter().map(|(key, value)| ("--set", format!("{key}={value}"))));
     flags.extend(arguments.data_loss.map(|writes| ("--data-loss", writes.to_string())));
     flags.extend(arguments.back_after.map(|back_ns| ("--back-after", sim::duration_text::format(back_ns))));
@@ -43,12 +31,5 @@ pub(crate) fn again(program: &Program, command: &str, arguments: &SurviveArgs) -
     flags.extend(cpu_ns.map(|limit_ns| ("--cpu-limit", sim::duration_text::format(limit_ns))));
     flags.extend((arguments.seed != 0).then(|| ("--seed", arguments.seed.to_string())));
     let flags: String = flags.iter().map(|(flag, value)| format!(" {flag} {}", quoted(value))).collect();
-    let build = if compose.build {
-        " --build"
-    } else if compose.no_build {
-        " --no-build"
-    } else {
-        ""
-    };
-    format!("{} {command} {}{flags}{build}", call(program), quoted(&system))
+    format!("{} {command} {}{flags}{}", call(program), quoted(&system), compose.line())
 }

@@ -168,7 +168,8 @@ pub(crate) fn begin_with(program: &Program, fuzz: &FuzzArgs, mut selection: Sele
         Path::new(from).exists(),
         "there is no file `{from}`: a sweep takes the old version's file, and no revision"
     );
-    let arguments = SurviveArgs { system: file.clone(), ..SurviveArgs::default() };
+    let arguments =
+        SurviveArgs { system: file.clone(), compose: fuzz.compose.clone(), ..SurviveArgs::default() };
     let Members { plans: [old, new], roles, unapplied, .. } =
         read(program, &arguments, from)?.rehearsal.members;
     if let Some(what) = unapplied.first() {

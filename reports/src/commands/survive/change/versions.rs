@@ -164,7 +164,7 @@ fn missing_flags(
     diff: &Diff,
 ) -> Option<String> {
     let mut flags = BTreeSet::from_iter(versions.iter().flat_map(|version| &version.flags).copied());
-    flags.extend((!diff.flags.is_empty() && !arguments.compose.build).then_some("--build"));
+    flags.extend((!diff.flags.is_empty() && !arguments.compose.may_build()).then_some("--build"));
     flags.extend(Images { sources: &program.images, may_build: true }.lack(&diff.bases).then_some("--pull"));
     flags.extend(diff.flags.iter().map(String::as_str));
     (!flags.is_empty()).then(|| harmless(&Vec::from_iter(flags).join(" ")))
@@ -243,7 +243,7 @@ pub(super) fn describe_both(
     let mut new = described_as(program, arguments, Some((charts, None)))?;
     let old = described_as(program, earlier, Some((charts, Some(Path::new(&arguments.system)))))
         .context("the old version can't be read")?;
-    if arguments.compose.build {
+    if arguments.compose.may_build() {
         let seconds = begun.elapsed().as_secs();
         new.notes.push(format!(
             "the builds took {seconds} s, which neither the rehearsal's time nor `--time-limit` includes"
