@@ -105,6 +105,8 @@ pub struct Program {
     pub timer_slack: std::time::Duration,
     /// Whether its threads hand over less often. Faults then count only some of its sends, and `epoll_wait` has the timer slack too.
     pub is_hurried: bool,
+    /// Whether the search for spinning threads inspects it as often as it can. That is much slower, and must not change the history.
+    pub is_inspected_often: bool,
     /// Whether Python and the JVM load the probes that give the fault `stall` sites in their lines.
     pub has_stall_probes: bool,
     /// Whether it is to end by itself, as a test does. Stalls may then take more CPU time.

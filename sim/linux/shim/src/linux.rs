@@ -80,6 +80,8 @@ pub mod register {
     pub const RSP: usize = 15;
     pub const RIP: usize = 16;
     pub const FLAGS: usize = 17;
+    pub const ERROR: usize = 19;
+    pub const TRAP: usize = 20;
 }
 
 pub const EPERM: isize = -1;
@@ -93,6 +95,7 @@ pub const ENOSPC: isize = -28;
 pub const ENOTTY: isize = -25;
 pub const ENOSYS: isize = -38;
 
+pub const SIGTRAP: u64 = 5;
 pub const SIGSEGV: u64 = 11;
 pub const SIGCHLD: u64 = 17;
 pub const SIGSYS: u64 = 31;

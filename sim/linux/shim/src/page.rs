@@ -119,6 +119,16 @@ pub mod order {
     pub const OPEN: u32 = 5;
 }
 
+/// Keeps the search for spinning threads out of calls on the host's files. To the kernel, its stop is a signal, which cuts a listing
+/// or a read short.
+pub mod claim {
+    pub const NONE: u32 = 0;
+    /// The thread is in such a call.
+    pub const CALL: u32 = 1;
+    /// The world is about to stop the thread.
+    pub const STOP: u32 = 2;
+}
+
 /// A signal to raise, with the first fields of its `siginfo_t`.
 #[repr(C)]
 #[derive(Clone, Copy)]
@@ -171,6 +181,8 @@ pub struct Slot {
     pub turn: AtomicU32,
     /// The kernel clears it when the thread has ended.
     pub alive: AtomicU32,
+    /// One of [`claim`].
+    pub claim: AtomicU32,
     /// One of [`order`].
     pub order: u32,
     /// Whether the program that is being loaded may have stacks that are too small for the library.

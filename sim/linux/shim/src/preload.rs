@@ -182,10 +182,8 @@ unsafe extern "C" fn answer(number: i64, a: *const [u64; 6]) -> isize {
             }
             call::mremap => resize_memory(a),
             _ if is_machines_memory(number) => raw(number, a),
-            _ if takes_descriptor(number) && own.is_machines(a[0]) => stat::level(number, &a, raw(number, a)),
-            _ if own.is_machines(a[0]) && posting::is_of_descriptor(number, &a) => {
-                stat::level(number, &a, raw(number, a))
-            }
+            _ if takes_descriptor(number) && own.is_machines(a[0]) => turn::on_file(number, &a),
+            _ if own.is_machines(a[0]) && posting::is_of_descriptor(number, &a) => turn::on_file(number, &a),
             call::ioctl if a[1] == TCGETS && own.is_machines(a[0]) => ENOTTY,
             call::mmap => map_file(a),
             _ => {

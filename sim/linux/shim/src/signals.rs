@@ -11,6 +11,8 @@ use crate::{call, frames, own, random, raw, sites, start, time};
 pub const OURS: u64 = 1 << (SIGSYS - 1) | 1 << (SIGSEGV - 1);
 /// SIGKILL and SIGSTOP, which can't be blocked.
 const NEVER: u64 = 1 << 8 | 1 << 18;
+/// SIGILL, SIGTRAP, SIGBUS, SIGFPE and SIGSEGV, which the processor raises.
+const FAULTS: u64 = 1 << 3 | 1 << 4 | 1 << 6 | 1 << 7 | 1 << 10;
 const IGNORE: usize = 1;
 /// Code of a SIGSEGV raised by the processor, such as for a forbidden instruction.
 const FROM_KERNEL: i32 = 0x80;
@@ -33,14 +35,14 @@ pub struct Actions {
     /// Those of [`ENDING_SIGNALS`] that the world has sent. Until then the kernel doesn't get their handlers, so that one from the
     /// host ends the process, which the world notices.
     released: u64,
-    /// Whether the next SIGSYS is one that a program has sent.
-    is_sent: bool,
+    /// Those that a program has sent, and whose handler hasn't begun yet.
+    sent: u64,
 }
 
 const NO_ACTION: Action = Action { handler: 0, flags: 0, restorer: 0, mask: 0 };
 
 impl Actions {
-    pub const DEFAULT: Self = Self { all: [NO_ACTION; 64], once: 0, released: 0, is_sent: false };
+    pub const DEFAULT: Self = Self { all: [NO_ACTION; 64], once: 0, released: 0, sent: 0 };
 }
 
 /// Installs the signal handlers. `small_stacks`: on the library's own stacks.
@@ -81,6 +83,12 @@ pub unsafe fn action(a: [u64; 6]) -> isize {
                 return result;
             }
         }
+        if before.handler == before_handler as *const () as usize {
+            before.handler = kept.handler;
+        } else if signal == SIGTRAP && own.ignored & bit != 0 {
+            // The kernel forgets this when the world follows a thread step by step.
+            before.handler = IGNORE;
+        }
         if !old.is_null() {
             let is_kept =
                 before.handler == on_signal as *const () as usize || is_held && kept.handler > IGNORE;
@@ -104,10 +112,58 @@ pub unsafe fn action(a: [u64; 6]) -> isize {
 /// The action that the kernel gets for one of the program's.
 fn for_kernel(action: Action, has_own_stacks: bool) -> Action {
     if !has_own_stacks || action.handler <= IGNORE {
-        return Action { mask: action.mask & !OURS, ..action };
+        let handler =
+            if action.handler > IGNORE { before_handler as *const () as usize } else { action.handler };
+        return Action { handler, mask: action.mask & !OURS, ..action };
     }
     let (handler, restorer) = (on_signal as *const () as usize, gate_restore as *const () as usize);
     Action { handler, flags: SA_SIGINFO | SA_ONSTACK | SA_RESTORER, restorer, mask: u64::MAX }
+}
+
+/// Where the kernel starts a program's handler. It leaves no frame of its own.
+#[unsafe(naked)]
+unsafe extern "C" fn before_handler() {
+    core::arch::naked_asm!(
+        "push rdi",
+        "push rsi",
+        "push rdx",
+        "call {prepare}",
+        "mov r11, rax",
+        "pop rdx",
+        "pop rsi",
+        "pop rdi",
+        "xor eax, eax",
+        // An earlier handler may have removed this one.
+        "cmp r11, {ignore}",
+        "jbe 2f",
+        "jmp r11",
+        "2: ret",
+        prepare = sym prepare_handler,
+        ignore = const IGNORE,
+    );
+}
+
+/// Returns the program's handler.
+unsafe extern "C" fn prepare_handler(signal: i32, _: *mut Cause, context: *mut Context) -> usize {
+    unsafe {
+        forget_trap(signal as u64, context);
+        (*own()).actions.all.get(signal as usize - 1).map_or(0, |action| action.handler)
+    }
+}
+
+/// Clears the thread's last trap in `context`, unless that has raised `signal`: it may be a single step by the world. Returns whether
+/// a program has sent the signal.
+unsafe fn forget_trap(signal: u64, context: *mut Context) -> bool {
+    unsafe {
+        let (sent, bit) = (&mut (*own()).actions.sent, 1 << (signal - 1));
+        let is_sent = *sent & bit != 0;
+        *sent &= !bit;
+        if is_sent || FAULTS & bit == 0 {
+            let registers = &mut (*context).registers;
+            (registers[register::TRAP], registers[register::ERROR]) = (0, 0);
+        }
+        is_sent
+    }
 }
 
 /// The program's action for a signal whose handler is about to run.
@@ -138,6 +194,10 @@ pub fn info(raised: &Raised) -> Info {
 pub unsafe fn deliver(raised: &Raised) {
     let (own, signal, info) = (own(), raised.signal as u64, info(raised));
     unsafe {
+        if signal == SIGTRAP && (*own).ignored & 1 << (SIGTRAP - 1) != 0 {
+            // The kernel may have forgotten that.
+            return;
+        }
         let (actions, bit) = (&mut (*own).actions, 1 << (signal - 1));
         if ENDING_SIGNALS & !actions.released & bit != 0 {
             actions.released |= bit;
@@ -146,7 +206,7 @@ pub unsafe fn deliver(raised: &Raised) {
             }
         }
         (*own).handled &= !((*own).actions.once & bit);
-        (*own).actions.is_sent = signal == SIGSYS;
+        (*own).actions.sent |= bit;
     }
     let (process, thread) = (raw(call::getpid, [0; 6]) as u64, raw(call::gettid, [0; 6]) as u64);
     raw(call::rt_tgsigqueueinfo, [process, thread, signal, &raw const info as u64, 0, 0]);
@@ -293,7 +353,7 @@ pub unsafe fn with_mask(number: i64, a: [u64; 6]) -> isize {
 /// Handles an intercepted system call, or the world's signal to a thread that spins.
 unsafe extern "C" fn on_call(_: i32, cause: *mut Cause, context: *mut Context) {
     unsafe {
-        if core::mem::take(&mut (*own()).actions.is_sent) {
+        if forget_trap(SIGSYS, context) {
             return act(SIGSYS, cause, context);
         }
         let context = &mut *context;
@@ -352,12 +412,16 @@ unsafe fn answer(context: &mut Context) -> isize {
 
 /// Handles a signal for which the program has a handler, if the library has stacks of its own.
 unsafe extern "C" fn on_signal(signal: i32, cause: *mut Cause, context: *mut Context) {
-    unsafe { act(signal as u64, cause, context) }
+    unsafe {
+        forget_trap(signal as u64, context);
+        act(signal as u64, cause, context);
+    }
 }
 
 /// Handles a read of the cycle counter or of a random number, or a real fault of the program.
 unsafe extern "C" fn on_fault(_: i32, cause: *mut Cause, context: *mut Context) {
     unsafe {
+        forget_trap(SIGSEGV, context);
         let guarded = if (*cause).code > 0 { core::mem::take(&mut (*slot()).guarded) } else { 0 };
         if (*cause).code == FROM_KERNEL
             && (read_ticks(&mut *context)

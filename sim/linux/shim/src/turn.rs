@@ -1,9 +1,9 @@
 //! Switches between a thread and the world, and answers some calls from the shared page.
 
 use crate::linux::*;
-use crate::page::{DATA, PAGE_AT, PAGE_FD, Page, ROOM, STAND_IN_FD, Slot, Stream, notice, order};
+use crate::page::{DATA, PAGE_AT, PAGE_FD, Page, ROOM, STAND_IN_FD, Slot, Stream, claim, notice, order};
 use crate::{call, exec, frames, own, raw, signals};
-use core::sync::atomic::Ordering::{Acquire, Release};
+use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 
 /// The shared page.
 pub fn page() -> *mut Page {
@@ -32,18 +32,49 @@ pub unsafe fn hand_over(slot: *mut Slot) {
 /// Waits while the world runs.
 pub unsafe fn switch(slot: *mut Slot) {
     unsafe {
+        wait(slot);
+        // How often it has slept depends on the host. That must not show below the stack pointer, or in registers.
+        core::arch::asm!(
+            ".irp register, eax, ecx, edx, esi, edi, r8d, r9d, r10d, r11d",
+            "xor \\register, \\register",
+            ".endr",
+            ".irp word, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16",
+            "mov [rsp - 8 * \\word], rax",
+            ".endr",
+            clobber_abi("C"),
+        );
+    }
+}
+
+#[inline(never)]
+unsafe fn wait(slot: *mut Slot) {
+    static TIMEOUT: Time = Time { seconds: 2, fraction: 0 };
+    unsafe {
         let turn = &(*slot).turn;
         let word = turn.as_ptr() as u64;
         turn.store(0, Release);
         raw(call::futex, [word, FUTEX_WAKE, 1, 0, 0, 0]);
-        let timeout = Time { seconds: 2, fraction: 0 };
         while turn.load(Acquire) != 1 {
-            raw(call::futex, [word, FUTEX_WAIT, 0, &raw const timeout as u64, 0, 0]);
+            raw(call::futex, [word, FUTEX_WAIT, 0, &raw const TIMEOUT as u64, 0, 0]);
             // The kernel ends this process with its world, unless the world ended before that was set up.
             if turn.load(Acquire) != 1 && raw(call::kill, [(*page()).world as u64, 0, 0, 0, 0, 0]) == ESRCH {
                 raw(call::exit_group, [1, 0, 0, 0, 0, 0]);
             }
         }
+    }
+}
+
+/// Makes a call on a file of the host, under a [claim].
+#[inline(never)]
+pub unsafe fn on_file(number: i64, a: &[u64; 6]) -> isize {
+    unsafe {
+        let claimed = &(*slot()).claim;
+        while claimed.compare_exchange(claim::NONE, claim::CALL, Acquire, Relaxed) == Err(claim::STOP) {
+            core::hint::spin_loop();
+        }
+        let result = raw(number, *a);
+        claimed.store(claim::NONE, Release);
+        crate::stat::level(number, a, result)
     }
 }
 
@@ -110,7 +141,7 @@ unsafe fn obey(slot: *mut Slot) -> isize {
             (*slot).result = match (*slot).order {
                 order::PERFORM => raw(number, a),
                 order::EXECUTE => exec::replace(slot),
-                order::FINISH => return crate::stat::level(number, &a, raw(number, a)),
+                order::FINISH => return on_file(number, &a),
                 order::OPEN => return open(a, (*slot).result as isize),
                 order::ANSWER | order::REPEAT => return (*slot).result as isize,
                 _ => ENOSYS,

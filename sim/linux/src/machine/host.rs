@@ -76,6 +76,7 @@ pub(crate) struct Host {
     pub(crate) has_hidden_program: Cell<bool>,
     pub(crate) timer_slack: std::time::Duration,
     pub(crate) is_hurried: bool,
+    pub(crate) is_inspected_often: bool,
     /// In a suite, the random number from which follows how late the timeouts of each thread are.
     pub(crate) lateness: Option<u64>,
     /// The files to which Antithesis's SDKs write.
@@ -142,6 +143,7 @@ impl Host {
             has_hidden_program: Cell::new(false),
             timer_slack: program.timer_slack,
             is_hurried: program.is_hurried,
+            is_inspected_often: program.is_inspected_often,
             lateness: program.is_suite.then(|| sim::node::stream("lateness").next_u64()),
             sdk_files: super::sdk::files(program),
             udp_ports: Ports::default(),

@@ -3,7 +3,7 @@
 pub(crate) use shim::page::{
     COUNTER, FUTEXES, GATE_ALIGNMENT, GATE_BYTES, LAPS_FREE, LINE_TRAP, PAGE_AT, PAGE_FD, POST_CALLS, Posted,
     RAISED, RANDOM_TRAP, ROOM, Raised, Room, SCRATCH, SLOTS, STALL_TRAP, STAND_IN_FD, STARVES, STREAMS, Slot,
-    answered_bit, may, notice, order, site,
+    answered_bit, claim, may, notice, order, site,
 };
 
 use super::branch::held::Held;
@@ -65,6 +65,12 @@ impl Shared {
     pub(crate) fn turn(&self, index: usize) -> &std::sync::atomic::AtomicU32 {
         // SAFETY: an atomic that both sides use as such, within the mapping.
         unsafe { &(*self.at.as_ptr()).slots[index].turn }
+    }
+
+    /// The word that holds a thread's [claim].
+    pub(crate) fn claim(&self, index: usize) -> &std::sync::atomic::AtomicU32 {
+        // SAFETY: as above.
+        unsafe { &(*self.at.as_ptr()).slots[index].claim }
     }
 
     /// The word that the kernel clears when the thread has ended.

@@ -15,6 +15,7 @@ mod catalogue;
 mod determinism;
 mod disk;
 mod faults;
+mod inspections;
 mod linux;
 mod network;
 mod processes;

@@ -3,6 +3,8 @@
 //! Such a thread would keep its turn forever. How long it computes says nothing, because that depends on the machine. So it is
 //! stopped only with a proof that its loop never ends by itself ([`round`]): then it makes no difference when that is found. It
 //! is stopped at a fixed instruction, with fixed [`counts`], so the history is the same in all runs.
+//!
+//! When a thread is inspected depends on the host too, so an inspection that stops nothing must leave no trace ([`traced`]).
 
 mod counts;
 mod course;
@@ -12,17 +14,20 @@ mod traced;
 use super::thread::{Thread, digest};
 use crate::Line;
 use crate::machine::memory::bytes_at;
+use crate::machine::page::claim;
 use course::Moment;
 use round::{Counter, Finding, Round};
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicU32;
-use std::sync::atomic::Ordering::{Acquire, Relaxed};
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
 use std::time::Duration;
 use traced::Traced;
 
 /// CPU time after which a thread may be spinning: in a known loop, and in any.
 const QUICK_CHECK: Duration = Duration::from_micros(200);
 const FIRST_CHECK: Duration = Duration::from_millis(5);
+/// The interval for a program that [is inspected often](crate::Program::is_inspected_often). A thread needs about that to wake up.
+const OFTEN: Duration = Duration::from_micros(20);
 /// Number of turns after a spin that get the quick check. Its timer doubles the cost of a hand-over in a virtual machine, so this
 /// many cost as much as one late check.
 const WARY_TURNS: u32 = 1000;
@@ -90,6 +95,8 @@ impl Thread {
             return None;
         }
         stop.content = None;
+        // A thread that was killed in a call has left its claim.
+        self.process.host.shared.claim(self.slot).store(claim::NONE, Relaxed);
         self.process.host.wary_turns.update(|turns| turns.saturating_sub(1));
         let (next, delay) = if has_spun {
             (QUICK_CHECK, Duration::ZERO)
@@ -114,7 +121,23 @@ impl Thread {
 impl Watch<'_> {
     /// Real time until the first check.
     pub(crate) fn first(&self) -> Duration {
-        if self.has_spun || self.thread.process.host.wary_turns.get() > 0 { QUICK_CHECK } else { FIRST_CHECK }
+        let is_wary = self.has_spun || self.thread.process.host.wary_turns.get() > 0;
+        self.longest(if is_wary { QUICK_CHECK } else { FIRST_CHECK })
+    }
+
+    /// The longest real time between two checks, in place of the `usual` one.
+    pub(crate) fn longest(&self, usual: Duration) -> Duration {
+        if self.thread.process.host.is_inspected_often { OFTEN } else { usual }
+    }
+
+    /// Stops the thread, unless it has a [claim].
+    fn seize(&self) -> Option<Traced> {
+        let (thread, shared) = (self.thread, &self.thread.process.host.shared);
+        shared.claim(thread.slot).compare_exchange(claim::NONE, claim::STOP, Acquire, Relaxed).ok()?;
+        let own = shared.alive(thread.slot).load(Acquire) as i32;
+        let traced = Traced::new(if own > 1 { own } else { thread.process.pid.get() });
+        shared.claim(thread.slot).store(claim::NONE, Release);
+        traced
     }
 
     /// Whether the thread does nothing but spin, after this much CPU time. It then hands over with `notice::SPINS`.
@@ -122,21 +145,19 @@ impl Watch<'_> {
         let (thread, host) = (self.thread, &self.thread.process.host);
         let counted = (computed / SLOWNESS.load(Relaxed)).saturating_sub(self.delay);
         let is_due = counted >= self.next;
-        if !is_due && (computed > self.first() || host.spins.borrow().is_empty()) {
+        let looks_anywhere = is_due || host.is_inspected_often;
+        if !looks_anywhere && (computed > self.first() || host.spins.borrow().is_empty()) {
             return false;
         }
-        let own = host.shared.alive(thread.slot).load(Acquire) as i32;
-        let Some(mut traced) = Traced::new(if own > 1 { own } else { thread.process.pid.get() }) else {
-            return false;
-        };
+        let Some(mut traced) = self.seize() else { return false };
         let known = host.spins.borrow().get(&traced.registers.rip).copied();
-        if host.shared.turn(thread.slot).load(Acquire) == 0 || !is_due && known.is_none() {
+        if host.shared.turn(thread.slot).load(Acquire) == 0 || !looks_anywhere && known.is_none() {
             return false;
         }
         if is_due {
             self.next = counted * 3;
         }
-        let steps = (counted.as_micros() / STEP_EVERY.as_micros()) as usize;
+        let steps = if is_due { (counted.as_micros() / STEP_EVERY.as_micros()) as usize } else { 0 };
         let steps = steps.max(known.unwrap_or(0) * 8).clamp(STEPS_MIN, STEPS_MAX);
         let cpu_time = || super::turn::computed(thread.process.pid.get());
         let before = cpu_time();

@@ -48,7 +48,7 @@ impl Thread {
             };
         });
         let ahead_ns = self.give_turn();
-        let came_back = self.await_stop(watch.first(), |computed| watch.check(computed));
+        let came_back = self.await_stop(watch.first(), watch.longest(LOOK), |computed| watch.check(computed));
         self.leave_sites();
         self.works(host.ahead_ns() - ahead_ns);
         self.process.take_streams(self);
@@ -141,14 +141,19 @@ impl Thread {
 
     /// Waits until the thread stops. False if the process has ended.
     pub(crate) fn await_turn(&self) -> bool {
-        let has_stopped = self.await_stop(LOOK, |_| false);
+        let has_stopped = self.await_stop(LOOK, LOOK, |_| false);
         self.leave_sites();
         has_stopped
     }
 
-    /// Waits until the thread stops. After `first` and then now and then, it calls `check` with the CPU time since the start of
-    /// this turn, until that returns whether the thread will stop soon.
-    fn await_stop(&self, first: Duration, mut check: impl FnMut(Duration) -> bool) -> bool {
+    /// Waits until the thread stops. After `first`, and then at intervals that grow to `longest`, it calls `check` with the CPU time
+    /// since the start of this turn, until that returns whether the thread will stop soon.
+    fn await_stop(
+        &self,
+        first: Duration,
+        longest: Duration,
+        mut check: impl FnMut(Duration) -> bool,
+    ) -> bool {
         let host = &self.process.host;
         let turn = host.shared.turn(self.slot);
         let pid = self.process.pid.get();
@@ -164,7 +169,7 @@ impl Thread {
                 give(turn);
                 continue;
             }
-            interval = (interval * 2).min(LOOK);
+            interval = (interval * 2).min(longest);
             if ended(pid) {
                 // What it wrote before it crashed.
                 self.process.take_streams(self);
@@ -187,8 +192,8 @@ impl Thread {
             // A check's single steps aren't the program's work. Else each check would earn a longer one.
             *begun += computed(pid).saturating_sub(now);
             // Looks are counted, since the clock goes on while hogwash is suspended.
-            if interval == LOOK && !CpuAccount::can_run(pid) {
-                blocked += LOOK;
+            if interval == longest && !CpuAccount::can_run(pid) {
+                blocked += longest;
             }
             // It may have handed over meanwhile, and sleep for that reason.
             if let Some(why) = given_up(used, blocked).filter(|_| turn.load(Acquire) != 0) {

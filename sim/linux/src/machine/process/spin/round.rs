@@ -5,13 +5,9 @@
 
 use super::traced::Traced;
 use crate::machine::memory::bytes_at;
-use iced_x86::{
-    Decoder, DecoderOptions, FlowControl, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, Register,
-};
+use iced_x86::{FlowControl, Instruction, InstructionInfoFactory, Mnemonic, OpAccess, Register};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Maximum length of an instruction.
-const INSTRUCTION_BYTES: usize = 15;
 /// The flags as `iced_x86` numbers them, and their bits in the processor: O, S, Z, A, C, P and D.
 const FLAGS: [u32; 7] = [11, 7, 6, 4, 0, 2, 10];
 /// Instructions that pass a count on, or add to it.
@@ -192,15 +188,11 @@ impl Round {
 
 /// The next instruction, if its effects follow from its operands.
 fn decode(traced: &Traced) -> Option<Instruction> {
-    let at = traced.registers.rip;
-    let code = bytes_at(traced.id(), at, INSTRUCTION_BYTES);
-    let instruction = Decoder::with_ip(64, &code, at, DecoderOptions::NONE).decode();
-    let asks_machine = matches!(
-        instruction.mnemonic(),
-        Mnemonic::Syscall | Mnemonic::Rdrand | Mnemonic::Rdseed | Mnemonic::Rdpid | Mnemonic::Cpuid
-    );
+    let instruction = traced.instruction();
+    let asks_machine =
+        matches!(instruction.mnemonic(), Mnemonic::Rdrand | Mnemonic::Rdseed | Mnemonic::Rdpid);
     let is_x87 = instruction.fpu_stack_increment_info().writes_top();
-    (!instruction.is_invalid() && !asks_machine && !is_x87).then_some(instruction)
+    (!asks_machine && !is_x87).then_some(instruction)
 }
 
 fn writes(access: OpAccess) -> bool {
