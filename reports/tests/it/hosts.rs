@@ -160,6 +160,20 @@ fn a_run_replays_for_another_user() {
 }
 
 #[test]
+fn a_run_replays_where_a_folder_of_its_path_is_closed() {
+    needs_programs!();
+    // Programs look at most folders by themselves, but not at `/tmp`.
+    let (place, home) = (Place::new(), tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).unwrap());
+    let closed = home.path().join("bin").display().to_string();
+    let run = place.host("ci", None, &[&closed, "tools"]).record("x.toml");
+    let other = place.host("laptop", (home.path().metadata().unwrap().uid() == 0).then_some(65_534), &[]);
+    let set_mode = |mode| std::fs::set_permissions(&home, PermissionsExt::from_mode(mode)).unwrap();
+    set_mode(0);
+    other.expect(&["replay", &run], 0, &["same history"]);
+    set_mode(0o700);
+}
+
+#[test]
 fn a_plan_that_an_ordinary_user_has_stored_keeps_that_user() {
     needs_programs!();
     let place = Place::new();

@@ -46,7 +46,8 @@ unsafe fn status(path: u64, flags: u64, number: i64, arguments: impl Fn(u64) -> 
             [AT_FDCWD, on_host(path)?, &raw const how as u64, size_of_val(&how) as u64, 0, 0],
         );
         if file < 0 {
-            return (file == ENOENT).then_some(file);
+            // The world finds nothing in a folder that the host closes either, but asking it would take simulated time.
+            return matches!(file, ENOENT | EACCES).then_some(ENOENT);
         }
         let a = arguments(file as u64);
         let result = raw(number, a);
