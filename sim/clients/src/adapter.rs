@@ -3,7 +3,9 @@
 //! Each process of an adapter serves one node. It reads a request as a line of JSON, and answers with one. The protocol is in
 //! `docs/reference/adapters.md`.
 
+mod again;
 mod holdings;
+mod shards;
 mod steps;
 mod trial;
 mod workers;
@@ -11,7 +13,9 @@ mod workers;
 pub use super::settings::TRIAL;
 pub use workers::{Process, next_start, open_ahead, start_spares};
 
+pub(super) use again::try_all as try_again;
 pub(super) use holdings::{Holding, compare_replicas};
+pub(super) use shards::{lacking_copy, learn as learn_shards};
 pub(super) use steps::Step;
 pub(super) use trial::run as run_trial;
 pub(super) use workers::is_broken;

@@ -190,17 +190,18 @@ async fn has_drained(id: Id, settings: Settings) -> bool {
     } else {
         caller.write(id, LAST_KEY.to_owned(), u32::MAX, sim::node::stream("drained")).await
     };
+    let is_adapter = settings.protocol == Protocol::Adapter;
+    if is_served && is_adapter {
+        // A compose file can set this time, and not that of the drain.
+        sim::stack::prolong_drain(settings.converge);
+        adapter::try_again(&settings).await;
+    }
     let begun = Instant::now();
     if is_served && settings.rereads {
         reread::all(&settings).await;
     }
     if !is_served || settings.protocol.is_broker() || settings.levels.is_some() {
         return is_served;
-    }
-    let is_adapter = settings.protocol == Protocol::Adapter;
-    if is_adapter {
-        // A compose file can set this time, and not that of the drain.
-        sim::stack::prolong_drain(settings.converge);
     }
     let (mut reported, mut patience, mut is_spent) = (None, Patience::new(&settings), false);
     loop {
@@ -210,12 +211,17 @@ async fn has_drained(id: Id, settings: Settings) -> bool {
         let is_late = is_late || settings.is_spread && begun.elapsed() > settings.converge;
         match agreement {
             _ if adapter::is_broken() => return true,
-            Ok(true) => {
+            Ok(true) if is_spent || adapter::lacking_copy().is_none() => {
                 adapter::compare_replicas();
                 patience.record("the replicas agreed", patience.late_by().filter(|_| !is_spent));
                 return true;
             }
-            Ok(false) => is_spent = patience.is_spent(begun.elapsed()),
+            Ok(_) => {
+                if is_adapter {
+                    adapter::learn_shards(&settings).await;
+                }
+                is_spent = patience.is_spent(begun.elapsed());
+            }
             Err(why) if is_late && reported.as_ref() != Some(&why) => {
                 record(Fact::Note { text: why.clone() });
                 reported = Some(why);

@@ -58,6 +58,15 @@ def transact(db: Redis, steps: list[list[Any]]) -> list[list[Any]]:
     return [[s[0], s[1], list(map(int, r)) if s[0] == "r" else s[2]] for s, r in zip(steps, results, strict=True)]
 
 
+def has_restarted(db: Redis) -> bool:
+    run = db("INFO", "server").split("run_id:")[1].split()[0]
+    return db("ROLE")[0] == "master" and db("SET", "first-run", run, "NX", "GET") not in (None, run)
+
+
+def refuse() -> None:
+    raise ValueError("no more")
+
+
 Operations = dict[str, Callable[[Redis, Any], object]]
 RIGHT: Operations = {
     "put": lambda db, r: db("SET", r["key"], r["value"]),
@@ -86,6 +95,11 @@ WRONG: Operations = {
     "leads": lambda _db, _r: False,
     "count": lambda db, r: db("GET", r["key"]),
     "add:retry": add_with_retry,
+    "add:restart": lambda db, r: refuse() if has_restarted(db) else RIGHT["add"](db, r),
+    "cas:restart": lambda db, r: not has_restarted(db) and RIGHT["cas"](db, r),
+    "lock:restart": lambda db, r: not has_restarted(db) and RIGHT["lock"](db, r),
+    "delete:restart": lambda db, r: refuse() if has_restarted(db) else RIGHT["delete"](db, r),
+    "lock:short": lambda db, r: RIGHT["lock"](db, r | {"ms": r["ms"] * 4 // 5}),
     "count:local": lambda db, r: int(db("GET", r["key"]) or 0) - (r["local"] and db("ROLE")[0] != "master"),
     "put:short": lambda db, r: db("SET", r["key"], r["value"][:255]),
     "get": lambda db, r: print("reading", flush=True),

@@ -1,7 +1,7 @@
 //! What each replica holds in the end beside its keys: its sets, counters, logs and lists.
 
 use super::workers::offers;
-use super::{Connection, steps};
+use super::{Connection, shards, steps};
 use crate::{Trouble, mix, transactions, value};
 use sim::history::{Digest, Entry, Fact, ListStep};
 use sim::node::record;
@@ -83,6 +83,9 @@ pub(crate) fn compare_replicas() {
         let id = mix::next_id();
         record(Fact::Read { id, key, session: false });
         record(Fact::Sum { id, amount });
+    }
+    if let Some(detail) = shards::lacking_copy() {
+        record(Fact::Check { name: "shards keep all their copies".to_owned(), ok: false, detail });
     }
     for ((kind, key), replicas) in RECORDED.take().into_iter().filter(|(_, replicas)| replicas.len() > 1) {
         let ok = replicas.values().all(|text| Some(text) == replicas.values().next());

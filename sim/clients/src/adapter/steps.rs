@@ -20,6 +20,9 @@ const BEAT_NS: u64 = 200_000_000;
 /// A lock is asked to last for this time, and is held for a part of it.
 pub(super) const LOCK_LASTS: Duration = Duration::from_secs(5);
 const LOCK_HELD: std::ops::Range<Duration> = Duration::from_millis(20)..Duration::from_secs(3);
+/// The last lock of a run is held for longer. Clocks may differ, so it needn't last beyond the second time.
+const LOCK_TRIED_AFTER: Duration = Duration::from_millis(4500);
+const LOCK_SURE_FOR: Duration = Duration::from_millis(4900);
 /// One of this many requests to a log reads it.
 const READS_ONE_IN: u64 = 4;
 
@@ -77,6 +80,42 @@ impl Step {
         }
     }
 
+    /// One for each key of this `kind`, and for a log a read too.
+    pub(super) fn last(kind: &'static str) -> Vec<Self> {
+        let keys = if Self::KINDS.contains(&kind) { keys(kind) } else { Vec::new() };
+        let step = |key: &String, is_read| Self { kind, key: key.clone(), is_read, held: Duration::ZERO };
+        let read = keys.first().filter(|_| kind == "append").map(|key| step(key, true));
+        keys.iter().map(|key| step(key, false)).chain(read).collect()
+    }
+
+    pub(super) fn operation(&self) -> &'static str {
+        if self.is_read { "read" } else { self.kind }
+    }
+
+    pub(super) fn words(&self) -> String {
+        format!("`{}` of `{}`", self.operation(), self.key)
+    }
+
+    /// One attempt after the faults. No other request competes then, so an answer of `false` is a failure too.
+    pub(super) async fn succeed(&self, connection: &Connection) -> Result<(), Trouble> {
+        let is_done = match self.kind {
+            "cas" => {
+                let (ids, bytes) = ([mix::next_id(), mix::next_id()], connection.settings.value_bytes);
+                swap(connection.worker().await?, self.key.clone(), ids, bytes).await?
+            }
+            "lock" => {
+                let (mut worker, owner) = (connection.worker().await?, mix::next_id().to_string());
+                let is_taken = worker.lock(&self.key, &owner, LOCK_LASTS).await?;
+                if is_taken {
+                    worker.unlock(&self.key, &owner).await?;
+                }
+                is_taken
+            }
+            _ => return self.run(connection, mix::next_id).await,
+        };
+        is_done.then_some(()).ok_or_else(|| Trouble::unavailable("it gives `false`, and nothing competes"))
+    }
+
     pub(super) fn writing(self) -> Self {
         Self { is_read: false, ..self }
     }
@@ -128,7 +167,7 @@ impl Step {
                 }
                 answer
             }
-            "cas" => swap(worker, key, [id, next_id()], bytes).await,
+            "cas" => swap(worker, key, [id, next_id()], bytes).await.map(drop),
             _ => {
                 let (answer, answered) = oneshot::channel();
                 // It goes on after its client's timeout, since only this process may be able to unlock.
@@ -139,8 +178,8 @@ impl Step {
     }
 }
 
-/// Reads `key`, and replaces the value that it has found.
-async fn swap(mut worker: Worker, key: String, [read, id]: [Id; 2], bytes: usize) -> Result<(), Trouble> {
+/// Reads `key`, and replaces the value that it has found. Returns whether it has.
+async fn swap(mut worker: Worker, key: String, [read, id]: [Id; 2], bytes: usize) -> Result<bool, Trouble> {
     record(Fact::Read { id: read, key: key.clone(), session: false });
     let found = worker.get(&key, false).await?;
     found.iter().for_each(|text| value::record_if_foreign(text, bytes));
@@ -150,7 +189,8 @@ async fn swap(mut worker: Worker, key: String, [read, id]: [Id; 2], bytes: usize
     let text = value::of(id, bytes);
     let request = json!({"op": "cas", "key": key, "expected": found, "value": text});
     record(Fact::CompareAndSet { id, key, expected, value: value::digest(&text, bytes) });
-    settle(id, worker.flag(request).await)
+    let answer = worker.flag(request).await;
+    settle(id, answer.clone()).and(answer)
 }
 
 /// Tries to take the lock `key`, and holds it for this time.
@@ -158,8 +198,7 @@ async fn hold(mut worker: Worker, key: String, held: Duration, answer: oneshot::
     await_beat().await;
     let (id, asked) = (mix::next_id(), Instant::now());
     let (owner, token) = (id.to_string(), u64::from(id.operation()));
-    let request = json!({"op": "lock", "key": key, "owner": owner, "ms": LOCK_LASTS.as_secs() * 1000});
-    let Ok(got) = timeout(LOCK_LASTS, worker.flag(request)).await else { return };
+    let Ok(got) = timeout(LOCK_LASTS, worker.lock(&key, &owner, LOCK_LASTS)).await else { return };
     let _ = answer.send(got.clone().map(drop));
     match got {
         Ok(false) | Err(Trouble::Unavailable(_)) => return,
@@ -171,7 +210,59 @@ async fn hold(mut worker: Worker, key: String, held: Duration, answer: oneshot::
         }
         Ok(true) | Err(_) => {}
     }
-    // A replica may confirm it too, since it frees nothing there.
-    let request = json!({"op": "unlock", "key": key, "owner": owner});
-    let _ = timeout(LOCK_LASTS, worker.call(request, "anything", |_| Some(()))).await;
+    let _ = timeout(LOCK_LASTS, worker.unlock(&key, &owner)).await;
+}
+
+/// Holds the free lock `key` for almost as long as it lasts, while another owner tries to free it and to take it. The law `mutex`
+/// judges that. It fails if a request does, or if the lock stays after its owner has freed it.
+pub(super) async fn try_lease(connection: &Connection, key: &str) -> Result<(), Trouble> {
+    let (mut holder, mut rival) = (connection.worker().await?, connection.worker().await?);
+    let ([id, other], asked) = ([mix::next_id(), mix::next_id()], Instant::now());
+    let [owner, stranger] = [id, other].map(|id| id.to_string());
+    if !holder.lock(key, &owner, LOCK_LASTS).await? {
+        return Err(Trouble::unavailable("it gives `false` for a new lock"));
+    }
+    let held = Held::new(key, id);
+    // It isn't the owner, so it may fail.
+    let _ =
+        rival.call(json!({"op": "unlock", "key": key, "owner": stranger}), "anything", |_| Some(())).await;
+    for (after, why) in [
+        (Duration::ZERO, "after an `unlock` by another owner"),
+        (LOCK_TRIED_AFTER, "before its time is over"),
+    ] {
+        sleep_until(asked + after).await;
+        if !rival.lock(key, &stranger, LOCK_LASTS).await? {
+            continue;
+        }
+        if asked.elapsed() > LOCK_SURE_FOR {
+            // The answers took so long that the lock may have expired.
+            return rival.unlock(key, &stranger).await;
+        }
+        record(Fact::Note { text: format!("hogwash: the lock `{key}` is free {why}") });
+        drop(Held::new(key, other));
+        return Ok(());
+    }
+    drop(held);
+    holder.unlock(key, &owner).await?;
+    if !rival.lock(key, &stranger, LOCK_LASTS).await? {
+        return Err(Trouble::unavailable("it gives `false` after the owner's `unlock`"));
+    }
+    rival.unlock(key, &stranger).await
+}
+
+/// A lock that a client holds in the history, until this is dropped.
+struct Held(String, u64);
+
+impl Held {
+    fn new(key: &str, id: Id) -> Self {
+        let token = u64::from(id.operation());
+        record(Fact::Acquire { lease: key.to_owned(), token });
+        Self(key.to_owned(), token)
+    }
+}
+
+impl Drop for Held {
+    fn drop(&mut self) {
+        record(Fact::Release { lease: std::mem::take(&mut self.0), token: self.1 });
+    }
 }

@@ -135,14 +135,30 @@ async fn until<T, F: Future<Output = Result<T, String>>>(
 }
 
 async fn worker(settings: &Settings, endpoint: &Endpoint) -> Result<Worker, String> {
-    in_time("`open`", workers::take(settings, endpoint)).await
+    let opened = timeout(ANSWER, workers::take(settings, endpoint)).await;
+    let hint = "`open` gets no answer: end each with a line break, and flush the output";
+    opened.map_err(|_| hint.to_owned())?.map_err(|trouble| format!("`open` fails: {}", trouble.why()))
 }
 
-async fn in_time<T>(request: &str, answer: impl Future<Output = Result<T, Trouble>>) -> Result<T, String> {
+pub(super) async fn in_time<T>(
+    request: &str,
+    answer: impl Future<Output = Result<T, Trouble>>,
+) -> Result<T, String> {
     match timeout(ANSWER, answer).await {
         Ok(answer) => answer.map_err(|trouble| format!("{request} fails: {}", trouble.why())),
-        Err(_) => Err(format!("{request} gets no answer: end each with a line break, and flush the output")),
+        Err(_) => Err(format!("{request} gets no answer within {ANSWER:?}")),
     }
+}
+
+/// Makes the script of `operation` at `endpoint`, with the keys of `round`.
+pub(super) async fn once(
+    settings: &Settings,
+    endpoint: &Endpoint,
+    operation: &str,
+    round: u64,
+) -> Result<(), String> {
+    let played = play(settings, endpoint, &script(operation, round, settings.value_bytes)).await;
+    played.map_err(|(Miss::Wrong(why) | Miss::Failed(_, why))| why)
 }
 
 /// Makes the script of `operation` at one target after the other, until one completes it or until `end`.
@@ -213,6 +229,9 @@ async fn compare_replicas(settings: &Settings, endpoint: &Endpoint, rows: &[Row]
                 compare(&local, &found?)
             }
         };
+        if shown().await.is_err() {
+            super::shards::learn(settings).await;
+        }
         let shown = until(Instant::now() + LAG, shown).await;
         shown.map_err(|why| format!("after writes to {}, on {}: {why}", endpoint.node, replica.node))?;
     }

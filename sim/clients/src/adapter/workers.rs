@@ -61,6 +61,8 @@ struct State {
     answer: Option<Result<Value, Trouble>>,
     /// Its last line on the standard error.
     complaint: String,
+    /// The number of locks that it may have, since it has asked for them and not freed them.
+    locks: u32,
     is_taken: bool,
     is_open: bool,
     is_over: bool,
@@ -201,6 +203,16 @@ pub(super) fn takes_writes(endpoint: &Endpoint) -> bool {
     SHARED.with_borrow(|shared| shared.writers.contains(endpoint))
 }
 
+/// Ends the idle processes that may still have a lock. A lock may belong to a session, and last as long as that.
+pub(super) fn close_holders() {
+    let all = SHARED.with_borrow(|shared| Vec::from_iter(shared.nodes.values().flatten().cloned()));
+    let holds = |process: &&Process| {
+        let state = process.state();
+        state.locks > 0 && !state.is_taken
+    };
+    all.iter().filter(holds).for_each(Process::close);
+}
+
 /// The next process that the adapter's node must start.
 pub async fn next_start() -> Process {
     poll_fn(|context| {
@@ -321,7 +333,12 @@ impl Worker {
         {
             sim::coverage::reach(kind.word);
         }
-        let result = self.exchange(request.clone()).await;
+        let mut result = self.exchange(request.clone()).await;
+        if result.as_ref().is_ok_and(|result| super::shards::is_elsewhere(&self.endpoint, &request, result)) {
+            let mut ordinary = request.clone();
+            ordinary["local"] = json!(false);
+            result = self.exchange(ordinary).await;
+        }
         self.has_refused = matches!(result, Err(Trouble::Unavailable(_)));
         let result = result?;
         read(&result).ok_or_else(|| {
@@ -347,6 +364,22 @@ impl Worker {
             state.answer.take().or(gone).map_or(Poll::Pending, Poll::Ready)
         })
         .await
+    }
+
+    /// Asks for the lock `key`, which is to last for `span`.
+    pub(super) async fn lock(&mut self, key: &str, owner: &str, span: Duration) -> Result<bool, Trouble> {
+        self.process.state().locks += 1;
+        let got =
+            self.flag(json!({"op": "lock", "key": key, "owner": owner, "ms": span.as_secs() * 1000})).await;
+        self.process.state().locks -= u32::from(matches!(got, Ok(false) | Err(Trouble::Unavailable(_))));
+        got
+    }
+
+    /// Frees a lock that [`Worker::lock`] may have taken. A replica may confirm that too, since it frees nothing there.
+    pub(super) async fn unlock(&mut self, key: &str, owner: &str) -> Result<(), Trouble> {
+        self.call(json!({"op": "unlock", "key": key, "owner": owner}), "anything", |_| Some(())).await?;
+        self.process.state().locks -= 1;
+        Ok(())
     }
 
     /// Whether the answer to its last request was `failed`.
