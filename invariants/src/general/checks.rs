@@ -1,6 +1,7 @@
 //! `checks`: the conditions that clients check by themselves hold.
 
 mod assertions;
+mod doubts;
 
 use crate::names::Names;
 use crate::verdict::Violations;

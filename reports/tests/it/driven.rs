@@ -205,6 +205,80 @@ fn each_wrong_operation_of_an_adapter_breaks_its_law() {
     }
 }
 
+/// Replays the run of seed 0 of the compose file in `folder`, with these `faults` in place of its own.
+fn with_faults(folder: &Path, environment: &[(&str, &str)], faults: &str) -> (i32, String) {
+    hogwash(folder, environment, &["run", "compose.yaml", "--store", "runs"]);
+    let stored = std::fs::read_dir(folder.join("runs")).unwrap();
+    let plan =
+        stored.flat_map(|run| std::fs::read_to_string(run.unwrap().path().join("plan.toml"))).next().unwrap();
+    let own = plan.split("[[fault]]").next().unwrap();
+    std::fs::write(folder.join("own.toml"), format!("{own}{faults}")).unwrap();
+    hogwash(folder, environment, &["replay", "own.toml"])
+}
+
+/// A crash of `node` from 3 s to 4 s.
+fn crash(node: &str) -> String {
+    format!("[[fault]]\nname = 'kill'\nstart = '3s'\nend = '4s'\ninject.crash = {{ nodes = ['{node}'] }}")
+}
+
+#[test]
+fn each_kind_of_request_must_work_after_the_faults() {
+    needs_programs!();
+    let run = |offers, bug| {
+        let folder = edited(&[("client: adapter", "client: adapter\n  duration: 6s")]);
+        with_faults(folder.path(), &[("OFFERS", offers), ("BUG", bug)], &crash("primary-1"))
+    };
+    assert_says(&run("", ""), 0, &["HELD"]);
+    for (offers, bug, words) in [
+        ("get put cas", "cas:restart", "`cas works after the faults` fails"),
+        ("get put add count", "add:restart", "`add` of `counter0` fails: no more"),
+        ("get put lock unlock", "lock:restart", "`lock` of `lock0` fails: it gives `false`"),
+        ("get put delete", "delete:restart", "`delete works after the faults` fails"),
+    ] {
+        assert_says(&run(offers, bug), 1, &[words]);
+    }
+}
+
+#[test]
+fn a_lock_lasts_as_long_as_it_was_asked_to_and_only_its_owner_frees_it() {
+    needs_programs!();
+    for (bug, why) in [("lock:short", "before its time is over"), ("unlock", "by another owner")] {
+        let folder = edited(&[("client: adapter", "client: adapter\n  duration: 3s")]);
+        let run = with_faults(folder.path(), &[("OFFERS", "lock unlock"), ("BUG", bug)], "");
+        assert_says(&run, 1, &["mutex"]);
+        assert_says(&hogwash(folder.path(), &[], &["events", "latest", "--kind", "note"]), 0, &[why]);
+    }
+}
+
+/// Two shards with so many `copies` each, of which the key `lost` has only one.
+fn shards(copies: usize, lost: &str) -> TempDir {
+    let folder = tempfile::tempdir().unwrap();
+    let server = "{ command: redis-server --protected-mode no, expose: [6379], x-hogwash: { may-fail: 0 } }";
+    let servers = String::from_iter((0..2 * copies).map(|number| format!("  db{number}: {server}\n")));
+    let adapter = format!(
+        "{{ command: python3 -S /shards.py, volumes: ['./shards.py:/shards.py'], environment: [COPIES={copies}, LOST={lost}] }}"
+    );
+    let compose =
+        format!("services:\n{servers}  adapter: {adapter}\nx-hogwash: {{ client: adapter, duration: 14s }}");
+    std::fs::write(folder.path().join("compose.yaml"), compose).unwrap();
+    std::fs::copy(Path::new(REDIS).with_file_name("shards.py"), folder.path().join("shards.py")).unwrap();
+    folder
+}
+
+#[test]
+fn a_shard_need_not_have_the_keys_of_others_but_must_have_its_own() {
+    needs_programs!();
+    let single = shards(1, "none");
+    assert_says(
+        &hogwash(single.path(), &[], &["check", "--adapter", "compose.yaml"]),
+        0,
+        &["the adapter works"],
+    );
+    assert_says(&with_faults(single.path(), &[], ""), 0, &["HELD"]);
+    assert_says(&with_faults(shards(2, "none").path(), &[], ""), 0, &["HELD"]);
+    assert_says(&with_faults(shards(2, "counter1").path(), &[], ""), 1, &["`counter1` is only on db"]);
+}
+
 #[test]
 fn the_dockerfile_of_an_adapter_is_no_build_of_the_servers() {
     for (client, is_guessed) in [("none", true), ("adapter", false)] {
@@ -318,16 +392,59 @@ fn an_anytime_command_does_not_check_the_work_of_a_killed_driver() {
     needs_programs!();
     let folder =
         harness(SET_UP, &[("anytime_a", ""), ("singleton_driver_b", "sleep 999"), ("finally_c", "")]);
-    hogwash(folder.path(), &[], &["run", "compose.yaml", "--store", "runs"]);
-    let stored = std::fs::read_dir(folder.path().join("runs")).unwrap();
-    let plan =
-        stored.flat_map(|run| std::fs::read_to_string(run.unwrap().path().join("plan.toml"))).next().unwrap();
-    let kill =
-        "[[fault]]\nname = 'kill'\nstart = '3s'\nend = '4s'\ninject.crash = { nodes = ['workload-app-1'] }";
-    let own = plan.split("[[fault]]").next().unwrap();
-    std::fs::write(folder.path().join("killed.toml"), format!("{own}{kill}")).unwrap();
-    let run = hogwash(folder.path(), &[], &["replay", "killed.toml"]);
+    let run = with_faults(folder.path(), &[], &crash("workload-app-1"));
     assert_says(&run, 4, &["UNDECIDED", "`main/finally_c` is left out"]);
+}
+
+#[test]
+fn a_command_that_fails_after_a_kill_runs_again_after_the_faults() {
+    needs_programs!();
+    let run = |restart: &str| {
+        let entry = format!("test -e /up && {{ {restart}; }} || {{ touch /up /ready; {SET_UP}; }}");
+        let folder = harness(&entry, &[("parallel_driver_a", "test -e /ready")]);
+        with_faults(folder.path(), &[], &crash("workload-app-1"))
+    };
+    assert_says(&run("rm /ready"), 1, &["`main/parallel_driver_a` ends with exit code 1"]);
+    // It is back only after the drivers' time, and after the first further try.
+    assert_says(&run("rm /ready; sleep 30; touch /ready"), 0, &["HELD", "it ended well later"]);
+    // It has worked since the kill, which so explains nothing.
+    assert_says(&run("sleep 10; rm /ready; sleep 3; touch /ready"), 1, &["ends with exit code 1"]);
+}
+
+#[test]
+fn a_killed_command_may_be_why_others_fail_for_good() {
+    needs_programs!();
+    let folder = harness(SET_UP, &[("serial_driver_a", "mkdir /busy && sleep 5 && rmdir /busy")]);
+    let run = with_faults(folder.path(), &[], &crash("workload-app-1"));
+    assert_says(
+        &run,
+        4,
+        &["UNDECIDED", "it fails after the faults too, but `main/serial_driver_a` was killed"],
+    );
+}
+
+#[test]
+fn a_data_file_may_be_named_like_a_command() {
+    needs_programs!();
+    let folder = harness(SET_UP, &[("anytime_a", "")]);
+    let with = |name: &str, text: &str| {
+        std::fs::write(folder.path().join("test/main").join(name), text).unwrap();
+        hogwash(folder.path(), &[], &["run", "compose.yaml", "--set", "workload.drive-for=1s"])
+    };
+    assert_says(&with("first_rows.csv", "1,2\n"), 0, &["HELD"]);
+    assert_says(&with("first_rows.sh", "#!/bin/sh\n"), 2, &["it isn't executable"]);
+}
+
+#[test]
+#[ignore = "slow: it sweeps"]
+fn a_sweep_goes_on_after_a_violation_without_faults() {
+    needs_programs!();
+    let [always, later] = ["from the start", "one start"].map(|name| assertion("always", name, true, false));
+    let folder = counting(&format!(
+        "os.system({always:?})\nwhile len(ask()) < 2: time.sleep(0.2)\nos.system({later:?})"
+    ));
+    let sweep = hogwash(folder.path(), &[], &["fuzz", "compose.yaml", "--sweep", "--jobs", "1"]);
+    assert_says(&sweep, 1, &["the assertion `from the start` fails", "the assertion `one start` fails"]);
 }
 
 #[test]
@@ -453,6 +570,12 @@ fn a_harness_that_cannot_be_judged_says_why() {
         ),
         (&format!("{SET_UP}; exit"), &[("anytime_a", "")], 4, "with commands must not end"),
         (SET_UP, &[("anytime_a", r#"echo '{"antithesis_assert": 1'"#)], 4, "must be one line of JSON"),
+        (
+            SET_UP,
+            &[("anytime_a", r#"printf '{\n  "antithesis_assert": {\n'"#)],
+            4,
+            "must be one line of JSON",
+        ),
         (SET_UP, &[], 4, "evaluated"),
         (SET_UP, &[("anytime_a", "echo sorry; exit 3")], 1, "`main/anytime_a` ends with exit code 3: sorry"),
         (SET_UP, &[("anytime_a", ""), ("eventually_b", "sleep 999")], 1, "`main/eventually_b` hasn't ended"),

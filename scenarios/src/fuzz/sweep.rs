@@ -214,7 +214,9 @@ impl Sweep<'_> {
             return self.of_single(swept, runs);
         }
         self.open_journal(census, &mut swept)?;
-        if let Some(state) = self.obstacle(census, &[tried], runs)? {
+        if let Some(state) = self.obstacle(census, &[tried], runs)?
+            && !harness::goes_on(&system, census, state)
+        {
             return Ok(Swept { state, ..swept });
         }
         if system.is_harness() {

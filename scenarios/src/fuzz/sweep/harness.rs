@@ -8,11 +8,18 @@ use super::{State, Sweep, Swept, blame};
 use crate::error::ScenarioError;
 use crate::fuzz::RunResult;
 use crate::partitions::Cluster;
+use sim::description::Workload;
 use sim::fault::{Group, Inject};
 use sim::plan::Plan;
 
 /// The number of its runs without a time limit.
 const RUNS: u64 = 40;
+
+/// Whether a sweep goes on although the run of `census`, without faults, has ended in this `state`. That run had only one of a
+/// harness's templates, and some of its commands, so its failure must not hide what others show.
+pub(super) fn goes_on(system: &System, census: &Census, state: State) -> bool {
+    system.is_harness() && state == State::FailsAlone && census.marks.contains(Workload::DRIVER_RUNS)
+}
 
 impl Sweep<'_> {
     /// `census` is of its run without faults.

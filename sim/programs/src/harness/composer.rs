@@ -31,6 +31,8 @@ const GATHERED: (f64, Duration) = (0.6, Duration::from_secs(2));
 const CALM: Duration = Duration::from_secs(10);
 /// How long the last command waits after a restart. Harnesses that never meet a kill don't expect a server that is still starting.
 const RESTART: Duration = Duration::from_secs(5);
+/// The pause before each further try of a command that has failed grows by this factor.
+const BACKOFF: u32 = 3;
 /// The number of a failed command's last lines that explain it.
 const LINES_MOST: usize = 8;
 
@@ -60,6 +62,8 @@ struct Run {
     restarted: Option<Instant>,
     /// The servers that have ended with an error.
     failed: BTreeSet<NodeIndex>,
+    /// By node and name, the commands that faults may have made fail, and that haven't ended well since; and when each failed.
+    doubtful: BTreeMap<(NodeIndex, String), (Command, Instant)>,
 }
 
 impl Run {
@@ -331,6 +335,7 @@ pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
     {
         sleep(TICK).await;
     }
+    repeat_doubtful(within).await;
     end_commands(&mut last, &mut other).await;
     if let Some(restarted) = with(|run| run.restarted).flatten().filter(|_| last.is_some()) {
         sleep_until(restarted + RESTART).await;
@@ -346,8 +351,9 @@ pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
         sleep(RESTART).await;
         if !finish(&command, within).await {
             with(|run| run.killed = Some(command.name.clone()));
-            end_commands(&mut last, &mut other).await;
         }
+        repeat_doubtful(within).await;
+        end_commands(&mut last, &mut other).await;
     }
     match last {
         Some(last) if !finish(&last, within).await && !is_up(last.node) => {
@@ -360,6 +366,36 @@ pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
         _ => {}
     }
     true
+}
+
+/// Runs each doubtful command again without faults, until it ends well or `within` is over. Its container may start slowly.
+async fn repeat_doubtful(within: Duration) {
+    while let Some((key, (command, _))) = with(|run| run.doubtful.pop_first()).flatten() {
+        sim::stack::prolong_drain(RESTART + 3 * within);
+        let (end, mut pause) = (Instant::now() + within, RESTART);
+        let rivals: &[Kind] = match command.kind {
+            Kind::Anytime => &[],
+            Kind::Parallel => &[Kind::Serial],
+            _ => &DRIVERS,
+        };
+        let must_wait = || running(rivals) > 0 || !is_up(command.node);
+        loop {
+            sleep(pause).await;
+            while must_wait() && Instant::now() < end {
+                sleep(TICK).await;
+            }
+            if must_wait() {
+                break;
+            }
+            if !finish(&command, within).await {
+                with(|run| run.killed = Some(command.name.clone()));
+            }
+            pause *= BACKOFF;
+            if with(|run| run.doubtful.remove(&key)).flatten().is_none() || Instant::now() + pause > end {
+                break;
+            }
+        }
+    }
 }
 
 /// Kills the commands that still run. If one hasn't ended by itself, the `other` command replaces a `last` one that needs that.
@@ -414,15 +450,23 @@ async fn execute(command: Command) -> bool {
         run.started
     });
     let (number, kind, name) = (number.unwrap_or(0), command.kind, command.name.clone());
-    let task = control::spawn(command.node, on_node(command, number));
+    let task = control::spawn(command.node, on_node(command.clone(), number));
     with(|run| run.running.insert(number, (kind, control::abort_handle(&task))));
     if kind.meets_faults() {
         with(|run| run.has_driven = true);
         coverage::reach(Workload::DRIVER_RUNS);
     }
     let begun = Instant::now();
-    let has_ended = task.await.is_ok_and(|has_ended| has_ended);
+    let is_well = task.await.ok().flatten();
+    let has_ended = is_well.is_some();
     with(|run| {
+        let key = (command.node, name.clone());
+        if is_well == Some(false) && kind.meets_faults() && fault::have_begun() {
+            run.doubtful.entry(key).or_insert((command, Instant::now()));
+        } else if is_well == Some(true) && run.doubtful.get(&key).is_some_and(|(_, failed)| *failed <= begun)
+        {
+            run.doubtful.remove(&key);
+        }
         run.running.remove(&number);
         run.last_length = begun.elapsed();
         run.has_ended |= has_ended && kind != Kind::First;
@@ -431,7 +475,8 @@ async fn execute(command: Command) -> bool {
     has_ended
 }
 
-async fn on_node(Command { node, kind, name, words, .. }: Command, number: u32) -> bool {
+/// Returns whether the command has ended well, if it has ended by itself.
+async fn on_node(Command { node, kind, name, words, .. }: Command, number: u32) -> Option<bool> {
     let is_last = matches!(kind, Kind::Eventually | Kind::Finally);
     node::record(Fact::Command { number, name: name.clone(), is_last });
     let lines = Arc::new(Mutex::new(VecDeque::new()));
@@ -454,11 +499,12 @@ async fn on_node(Command { node, kind, name, words, .. }: Command, number: u32) 
             if is_up(node) {
                 give_up(format!("`{name}` can't run: {refusal}"));
             }
-            return false;
+            return None;
         }
     };
     let lines = std::mem::take(&mut *lines.lock().unwrap_or_else(PoisonError::into_inner));
     let output = if failure.is_empty() { String::new() } else { Vec::from(lines).join("\n") };
+    let is_well = failure.is_empty();
     node::record(Fact::CommandEnd { number, failure, output });
-    true
+    Some(is_well)
 }

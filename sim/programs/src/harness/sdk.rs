@@ -7,6 +7,8 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+/// The keys of the messages that have an effect.
+const KEYS: [&str; 3] = ["antithesis_assert", "antithesis_setup", "antithesis_stop_faults"];
 const POLL: Duration = Duration::from_millis(20);
 /// The most characters of an assertion's details that the history keeps.
 const DETAIL_CHARS_MAX: usize = 2000;
@@ -92,14 +94,20 @@ pub(crate) async fn await_setup() -> bool {
 
 fn parse(line: &str) -> Option<Message> {
     let text = line.trim_start_matches('\u{feff}').trim();
-    let rest = text.strip_prefix('{')?.trim_start();
-    rest.starts_with("\"antithesis_").then_some(())?;
+    let (is_object, rest) = text.strip_prefix('{').map_or((false, text), |rest| (true, rest.trim_start()));
+    // In indented JSON, a message's key begins a line of its own.
+    let key = rest.strip_prefix('"').and_then(|rest| rest.split_once('"'));
+    let is_message = key.is_some_and(|(key, rest)| match is_object {
+        true => key.starts_with("antithesis_"),
+        false => KEYS.contains(&key) && rest.trim_start().starts_with(':'),
+    });
+    (is_message || is_object && rest.contains("\"antithesis_")).then_some(())?;
     let invalid = |why: &str| Message::Fact(Fact::RunError { reason: format!("{why}: {}", shortened(text)) });
     let read = |text: &str| serde_json::from_str::<Map<String, Value>>(text);
     // Python writes such numbers, which JSON lacks.
     let finite = || text.replace("-Infinity", "null").replace("Infinity", "null").replace("NaN", "null");
     let Ok(fields) = read(text).or_else(|_| read(&finite())) else {
-        return Some(invalid("a message of an SDK must be one line of JSON"));
+        return is_message.then(|| invalid("a message of an SDK must be one line of JSON"));
     };
     let (name, body) = fields.iter().find(|(name, _)| name.starts_with("antithesis_"))?;
     Some(match name.as_str() {
@@ -182,10 +190,15 @@ mod tests {
 
     #[test]
     fn a_damaged_message_is_named_and_a_log_is_left_alone() {
-        for line in [r#"{"antithesis_assert": {"message": "m"}}"#, r#"{"antithesis_setup": "#] {
+        let indented = r#"  "antithesis_assert": {"#;
+        for line in [r#"{"antithesis_assert": {"message": "m"}}"#, r#"{"antithesis_setup": "#, indented] {
             assert!(matches!(parse(line), Some(Message::Fact(Fact::RunError { .. }))), "{line}");
         }
         assert_eq!(parse(r#"{ "antithesis_setup": {"status": "complete"}}"#), Some(Message::SetUp));
-        assert_eq!(parse(r#"{"msg": "antithesis_setup"}"#), None);
+        assert_eq!(parse(r#"{"at": 1, "antithesis_setup": {"status": "complete"}}"#), Some(Message::SetUp));
+        for line in [r#"{"msg": "antithesis_setup"}"#, r#"{"msg": "antithesis_"#, r#"  "antithesis_setup","#]
+        {
+            assert_eq!(parse(line), None, "{line}");
+        }
     }
 }

@@ -5,6 +5,7 @@ use sim::history::NodeIndex;
 use sim::plan::NodePlan;
 use sim::stack::{CannotRun, Deployment};
 use std::collections::BTreeMap;
+use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
 const FOLDER: &str = "/opt/antithesis/test/v1";
@@ -56,6 +57,8 @@ pub(crate) struct Command {
 enum Entry {
     Folder,
     Program,
+    /// A file that isn't executable, but begins like a script or a binary.
+    Code,
     Data,
 }
 
@@ -69,9 +72,17 @@ impl Entry {
         match () {
             () if path.is_dir() => Self::Folder,
             () if is_executable => Self::Program,
+            () if file.is_file() && is_code(path) => Self::Code,
             () => Self::Data,
         }
     }
+}
+
+#[expect(clippy::disallowed_methods, reason = "a file of the host, before any run")]
+fn is_code(path: &Path) -> bool {
+    let mut start = Vec::new();
+    let read = std::fs::File::open(path).and_then(|file| file.take(4).read_to_end(&mut start));
+    read.is_ok() && (start.starts_with(b"#!") || start == b"\x7fELF")
 }
 
 /// What `program` finds in `folder` at its first start.
@@ -152,8 +163,10 @@ fn of_program(program: &Program) -> Result<Vec<(String, String, Kind)>, CannotRu
                     all.push((template.clone(), file, kind));
                     continue;
                 }
-                (Entry::Folder, _) | (Entry::Data, None) => continue,
-                (Entry::Data, Some(_)) => "it isn't executable: `chmod +x` it".to_owned(),
+                (Entry::Folder, _) | (Entry::Code | Entry::Data, None) => continue,
+                // The name of a data file, such as `first_rows.csv`, may begin like that of a command.
+                (Entry::Data, Some(_)) if file.contains('.') => continue,
+                (Entry::Code | Entry::Data, Some(_)) => "it isn't executable: `chmod +x` it".to_owned(),
                 (Entry::Program, None) => {
                     format!(
                         "its name must begin with one of {}, or with {HELPER}",
@@ -192,6 +205,7 @@ mod tests {
             ("helper_b", "#!"),
             ("lib/c", "#!"),
             ("README", ""),
+            ("first_rows.csv", "1,2"),
             ("serial_driver_d", "#!"),
         ];
         assert_eq!(found(&files), Ok(vec![Kind::First, Kind::Serial]));
