@@ -40,6 +40,8 @@ pub(super) enum Cause {
     Broker(String),
     /// The broker went down at this time, and then gave it the place of a message that the consumer had got.
     Rewound(String, u64),
+    /// The broker took it for a repeat of the message with this name.
+    Deduplicated(String),
     /// The producer has asked for no confirmation.
     Unconfirmed(String),
     /// The consumer has got later messages, and never this one.
@@ -87,6 +89,7 @@ impl Cause {
             Self::Store(_) => "lost by the store",
             Self::Broker(_) => "lost by the broker",
             Self::Rewound(..) => "skipped after a loss by the broker",
+            Self::Deduplicated(_) => "dropped as a repeat",
             Self::Unconfirmed(_) => "lost without a confirmation",
             Self::Skipped => "never delivered",
             Self::Pending(_) => "stuck without an acknowledgement",
@@ -314,6 +317,9 @@ impl Troubles {
         if is_gone && sent.hop == Hop::Sent && !message.has(&[Hop::Confirmed]) {
             return self.unanswered(ledger, message, sent);
         }
+        if let Some(earlier) = self.original(ledger, flow, message).filter(|_| deliveries.is_empty()) {
+            return Loss::Failure(Cause::Deduplicated(earlier.name.clone()));
+        }
         // These keep what they have delivered until the consumer asks for it again.
         let waits_for_claim = matches!(flow.channel, Channel::Stream | Channel::List);
         let is_moving = progress_ns + SERVED_WITHIN_NS > now_ns;
@@ -344,6 +350,15 @@ impl Troubles {
             _ if poison.is_some() && flow.channel == Channel::Topic => Cause::Halted(poison),
             _ => Cause::Skipped,
         })
+    }
+
+    /// The message whose place JetStream has confirmed for `message`, although it hasn't gone down since.
+    fn original<'a>(&self, ledger: &'a Ledger, flow: &Flow, message: &Message) -> Option<&'a Message> {
+        let confirmed = message.last(&[Hop::Confirmed]).filter(|_| flow.channel == Channel::StoredSubject)?;
+        let number = ledger.places.get(&confirmed.place).filter(|number| **number != message.number)?;
+        let earlier = ledger.messages.get(number)?;
+        let first = earlier.steps(&[Hop::Confirmed]).next()?;
+        self.exit(&flow.broker, first.at_ns, confirmed.at_ns).is_none().then_some(earlier)
     }
 
     /// The exit of the broker after which it gave `message` the place of one that the consumers of `effect` had got.

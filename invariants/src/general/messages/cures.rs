@@ -17,6 +17,9 @@ pub(super) fn cure(flow: &Flow, effect: &Effect, cause: &Cause) -> String {
         Cause::Rejected(_) => "requeue a message after an error that may pass, and send the others to a dead-letter queue".to_owned(),
         Cause::Store(_) => "let the store sync each commit before it confirms it".to_owned(),
         Cause::Broker(_) | Cause::Rewound(..) => format!("{}{}", durability(*channel), accept("broker-loss")),
+        Cause::Deduplicated(_) => {
+            "let the producer give each message its own `Nats-Msg-Id`, and reuse one only to send the same message again".to_owned()
+        }
         Cause::Unconfirmed(_) => format!("{}{}", confirmation(*channel), accept("unconfirmed")),
         Cause::Skipped if *is_acknowledged && *channel == Channel::Stream => {
             "trim only the entries that the group has acknowledged, which MAXLEN doesn't, and create the group only once".to_owned()

@@ -39,6 +39,11 @@ pub(super) fn headline(
         Cause::Rewound(node, _) => format!(
             "is skipped: {node} went down, lost the end of its log, and gave it a place that {consumer} had passed"
         ),
+        Cause::Deduplicated(earlier) => {
+            format!(
+                "is lost: {broker} took it for a repeat of message {earlier}, and confirmed it without storing it"
+            )
+        }
         Cause::Unconfirmed(node) => {
             format!("is lost: {node} asked for no confirmation, and it never reached {consumer}")
         }
