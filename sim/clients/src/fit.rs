@@ -7,11 +7,12 @@ use super::settings::{
 use sim::description::Workload;
 use std::collections::BTreeMap;
 
+const BESIDE: &str = "workload.beside";
 /// Settings for reads and writes of keys, which neither messages nor transactions have.
 const OF_KEYS: [&str; 6] = [
     WRITES_PER_KEY,
     super::settings::STAY,
-    "workload.beside",
+    BESIDE,
     "workload.replicas",
     "workload.read-from",
     "workload.order",
@@ -71,7 +72,27 @@ pub fn check_settings(changed: &BTreeMap<String, String>) -> Result<(), String> 
     if is_set(&MUST_KEEP) && !is_set(&ISOLATION) && *Workload::of(changed) != Workload::ADAPTER {
         return Err(format!("`{MUST_KEEP}` needs `{ISOLATION}`, without which there are no transactions"));
     }
-    Ok(())
+    [BESIDE, "workload.cache-urls"].into_iter().try_for_each(|name| check_urls(changed, name))
+}
+
+/// Checks that each word of the setting `name` is the URL of a store. A secret may hold a whole URL.
+fn check_urls(changed: &BTreeMap<String, String>, name: &str) -> Result<(), String> {
+    let is_known = |word: &&str| {
+        word.starts_with("{secret:")
+            || word
+                .split_once("://")
+                .is_some_and(|(scheme, rest)| !rest.is_empty() && Protocol::of_store(scheme).is_some())
+    };
+    let mut words = changed.get(name).into_iter().flat_map(|words| words.split_whitespace());
+    let Some(word) = words.find(|word| !is_known(word)) else { return Ok(()) };
+    // The rest may be a password.
+    let start = word.split([':', '@']).next().unwrap_or_default();
+    let schemes = Protocol::ALL.iter().map(|protocol| protocol.about().name);
+    let schemes = Vec::from_iter(schemes.filter(|scheme| Protocol::of_store(scheme).is_some())).join(" ");
+    Err(format!(
+        "`{name}` needs URLs, such as `postgres://user:password@db/shop` or `redis://db`, and `{start}` begins none; \
+         the schemes are: {schemes}"
+    ))
 }
 
 /// Checks that `protocol` has each operation and option.
@@ -107,6 +128,8 @@ mod tests {
         for (settings, why) in [
             ("client=redis isolation=serializable", format!("{databases} `redis`")),
             ("client=postgres|app isolation=serializable", format!("{databases} `app`")),
+            ("client=messages beside=db", "`workload.beside` needs URLs, such as".to_owned()),
+            ("client=app beside=nats://queue", "`workload.beside` needs URLs, such as".to_owned()),
             ("isolation=serializable", format!("{databases} `none`")),
             (
                 "client=nats database=shop",

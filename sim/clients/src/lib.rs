@@ -307,6 +307,11 @@ impl Protocol {
         let name = if name == "postgresql" { "postgres" } else { name };
         Self::ALL.iter().copied().find(|protocol| protocol.about().name == name)
     }
+
+    /// That of a store whose URL has this `scheme`.
+    fn of_store(scheme: &str) -> Option<Self> {
+        Self::of(scheme).filter(|protocol| !protocol.is_broker() && *protocol != Self::Adapter)
+    }
 }
 
 #[cfg(test)]

@@ -287,8 +287,7 @@ impl Settings {
     /// The settings for the store at `url`, such as `postgres://user:password@db:5432/shop`.
     fn beside(&self, deployment: &Deployment, url: &str) -> Option<Self> {
         let (scheme, rest) = url.split_once("://")?;
-        let protocol = Protocol::of(scheme)
-            .filter(|protocol| !protocol.is_broker() && *protocol != Protocol::Adapter)?;
+        let protocol = Protocol::of_store(scheme)?;
         let (login, rest) = rest.rsplit_once('@').unwrap_or(("", rest));
         let (host, database) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
         let database = database.trim_start_matches('/');
