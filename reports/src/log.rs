@@ -90,7 +90,7 @@ impl<W: io::Write> io::Write for Masked<W> {
         let line = String::from_utf8_lossy(bytes);
         #[cfg(not(live))]
         let line = match sim::node::stamp() {
-            Some(_) => sim::node::with_mask(|mask| mask.conceal(&line)),
+            Some(_) => sim::node::with_mask(|mask| mask.conceal_output(&line)),
             None => std::borrow::Cow::Borrowed(&*line),
         };
         self.0.write_all(line.as_bytes()).map(|()| bytes.len())

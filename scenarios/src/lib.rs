@@ -97,6 +97,8 @@ pub mod identity;
 pub mod idle;
 pub mod incident;
 pub mod kinds;
+#[cfg(not(live))]
+mod learned;
 pub mod library;
 mod limits;
 #[doc(hidden)]

@@ -310,7 +310,8 @@ impl Watching {
             laws.iter_mut().for_each(|law| law.doubt(&names));
         }
         let is_error = error.is_some();
-        let nothing_served = error.or_else(|| laws.iter().any(LawReport::serves_nobody).then_some(why));
+        let mut nothing_served = error.or_else(|| laws.iter().any(LawReport::serves_nobody).then_some(why));
+        crate::learned::conceal_findings(&coverage.learned, &mut laws, &mut nothing_served);
         RunReport {
             plan: plan.clone(),
             digest: outcome.digest.clone(),
@@ -448,6 +449,7 @@ impl Recording {
         result.map_err(|error| store::cannot("write", &self.partial.history(), &error))?;
         // Some systems can't rename a folder with an open file.
         drop(self.state);
+        crate::learned::conceal_history(&report.coverage.learned, &self.partial.history())?;
         let plan = report.pinned_plan();
         self.partial.keep(&plan, &RunSummary { plan_digest: store::plan_digest(&plan), ..report.summary() })
     }

@@ -80,6 +80,8 @@ pub struct Coverage {
     pub statics: BTreeSet<String>,
     /// How often each assertion of Antithesis's SDKs was true that some run should reach; 0 if it is only known.
     pub assertions: BTreeMap<String, u64>,
+    /// The secrets that it came across. Its observers may have got lines with them before that.
+    pub learned: crate::secrets::Learned,
 }
 
 /// Maximum length of [`Coverage::moments`].

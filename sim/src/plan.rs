@@ -72,6 +72,7 @@ impl Mask {
         let mut mask = Self::of(&plan.secrets).with_dumps(&plan.secrets);
         let settings = plan.settings.iter().flat_map(|(name, value)| [name, value]);
         settings.chain(plan.nodes.iter().map(|node| &node.name)).for_each(|text| mask.publish(text));
+        plan.nodes.iter().for_each(|node| mask.spare(&node.name));
         mask
     }
 }

@@ -2,20 +2,26 @@
 //!
 //! A plan says where each value comes from, and its settings refer to it as `{secret:NAME}`. A [`Mask`] fills the values in for
 //! a run, and puts the references back into everything that the run records. It also hides the texts of a [`Dump`].
+//! A value that is part of a name, such as that of a test or a topic, is no secret.
 
 mod dump;
+mod learned;
+mod needles;
 mod rule;
 mod words;
 
 pub use dump::{Dump, DumpTexts};
-pub use rule::{is_harmless, password_fields};
+pub use learned::{Learned, may_conceal};
+pub use rule::{is_harmless, is_setting, password_fields};
 
 use crate::history::Fact;
 use crate::text::{escape_placeholders, quoted};
+use needles::{Extent, Needle, Needles};
 use serde::{Deserialize, Serialize};
 use std::borrow::Cow;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
+use std::ops::Range;
 use std::sync::Arc;
 
 /// How a reference begins.
@@ -24,10 +30,9 @@ const OPEN: &str = "{secret:";
 const SPLIT: &str = "|words";
 /// Keys of a role whose values are words as a shell has them.
 const WORDS: [&str; 6] = ["run", "entrypoint", "next", "env", "bad-env", "texts"];
-/// A text that was cut short may end with the start of a value. From this length on, that is hidden too.
-const START_BYTES_MIN: usize = 8;
-/// Up to this number of needles, searching a text for each is faster than looking up each of its positions.
-const FEW_NEEDLES: usize = 200;
+/// The fields of facts with free text of programs. Others, such as keys, must stay distinct.
+const OUTPUTS: [&str; 9] =
+    ["text", "message", "detail", "output", "failure", "line", "reason", "why", "error"];
 
 /// The secrets of a plan, by name.
 pub type Secrets = BTreeMap<String, Secret>;
@@ -72,6 +77,11 @@ pub struct Secret {
 }
 
 impl Secret {
+    /// Whether the secret `name` is hidden even if its value is a plain word.
+    fn is_password(&self, name: &str) -> bool {
+        self.password || self.file.is_some() || rule::names_password(self.variable.as_deref().unwrap_or(name))
+    }
+
     /// What must be there for the secret `name` to have a value.
     pub fn source(&self, name: &str) -> String {
         if let Some(dump) = &self.dump {
@@ -140,9 +150,10 @@ fn reference_at(text: &str) -> Option<&str> {
     text[end..].starts_with('}').then(|| &text[..=end])
 }
 
-/// The first [`START_BYTES_MIN`] of `bytes` as a number, if it has that many.
-fn start(bytes: &[u8]) -> Option<u64> {
-    bytes.first_chunk::<START_BYTES_MIN>().copied().map(u64::from_le_bytes)
+/// Where `part`, a slice of `text`, is in it.
+fn span_in(text: &str, part: &str) -> Range<usize> {
+    let start = part.as_ptr().addr() - text.as_ptr().addr();
+    start..start + part.len()
 }
 
 /// Replaces values by references, and back.
@@ -150,22 +161,12 @@ fn start(bytes: &[u8]) -> Option<u64> {
 pub struct Mask {
     /// What each reference stands for.
     texts: BTreeMap<String, String>,
-    /// What is hidden. Of equal texts, the earlier one counts.
-    needles: Vec<Needle>,
-    /// The indexes of the needles, by their [`start`].
-    by_start: BTreeMap<Option<u64>, Vec<usize>>,
+    /// What is hidden.
+    needles: Needles,
+    /// The values that no plan has declared, with their names.
+    learned: Vec<(String, Value)>,
     dumps: Vec<Arc<Dump>>,
     public: dump::Public,
-}
-
-#[derive(Clone)]
-struct Needle {
-    text: String,
-    reference: String,
-    /// Whether it is so plain that other words may contain it.
-    is_word: bool,
-    /// Whether it is only a part of a value.
-    is_part: bool,
 }
 
 impl Mask {
@@ -197,9 +198,8 @@ impl Mask {
 
     /// Adds `secret`, if it has a value.
     pub fn add_secret(&mut self, name: &str, secret: &Secret) {
-        let variable = secret.variable.as_deref().unwrap_or(name);
         if let Some(Value(value)) = &secret.value {
-            self.add(name, value, secret.password || secret.file.is_some() || rule::names_password(variable));
+            self.add(name, value, secret.is_password(name));
         }
     }
 
@@ -212,35 +212,73 @@ impl Mask {
             let is_hidden = !rule::is_given_away(name, &text) && (is_password || is_part || !is_word);
             for (form, text) in rule::forms(&text) {
                 let reference = reference(&format!("{label}{form}"));
-                let alike = self.by_start.get(&start(text.as_bytes())).into_iter().flatten().copied();
-                let same = alike.filter(|index| self.needles[*index].text == text).min();
-                if is_hidden && same.is_none_or(|same| self.needles[same].is_part && !is_part) {
-                    let needle =
-                        Needle { text: text.clone(), reference: reference.clone(), is_word, is_part };
-                    self.insert(same.unwrap_or(self.needles.len()), needle);
+                if is_hidden {
+                    let (reference, is_password) = (reference.clone(), is_password || is_part);
+                    self.needles.insert(name, &text, Needle { reference, is_word, is_part, is_password });
                 }
                 self.texts.insert(reference, text);
             }
         }
     }
 
-    fn insert(&mut self, at: usize, needle: Needle) {
-        if at < self.needles.len() {
-            for index in self.by_start.values_mut().flatten() {
-                *index += usize::from(*index >= at);
-            }
+    /// Like [`Self::add`], for a value that turns up during a run. It is [also hidden](Learned) in the run's earlier lines.
+    pub fn learn(&mut self, name: &str, value: &str, is_password: bool) {
+        let is_new = !self.needles.has(value);
+        self.add(name, value, is_password);
+        // Earlier lines have a plain word by chance.
+        if is_new && !rule::is_plain(value) {
+            self.learned.push((name.to_owned(), Value::new(value)));
         }
-        self.by_start.entry(start(needle.text.as_bytes())).or_default().push(at);
-        self.needles.insert(at, needle);
     }
 
-    /// The short needles and those whose start is in `text`, in their order. No other can occur in it, whole or cut.
-    fn candidates(&self, text: &str) -> Vec<&Needle> {
-        let starts = text.as_bytes().windows(START_BYTES_MIN).map(start).chain([None]);
-        let known: BTreeSet<Option<u64>> = starts.filter(|key| self.by_start.contains_key(key)).collect();
-        let mut indexes: Vec<usize> = known.iter().flat_map(|key| &self.by_start[key]).copied().collect();
-        indexes.sort_unstable();
-        indexes.into_iter().map(|index| &self.needles[index]).collect()
+    /// Hides the tokens that output has in a field of this `name`, even if they turn up nowhere else.
+    pub fn learn_field(&mut self, name: &str) {
+        self.needles.fields.insert(name.to_ascii_lowercase());
+    }
+
+    /// What it has learned, and still hides.
+    #[cfg(not(live))]
+    pub(crate) fn into_learned(self) -> Learned {
+        let Self { mut learned, needles, .. } = self;
+        learned.retain(|(_, Value(value))| needles.has(value));
+        Learned { values: learned, fields: needles.fields }
+    }
+
+    /// Stops hiding the values that are words of the `name` of a test, a topic or a service. References would rename that, and
+    /// give the values away. A token within a name stays hidden.
+    pub fn spare(&mut self, name: &str) {
+        self.needles.remove_in(name, |text, needle| match needle.is_password {
+            true => rule::is_name(text) && !rule::has_number(text),
+            false => rule::is_name(text) || text == name,
+        });
+    }
+
+    /// [Spares](Self::spare) the names that `fact` introduces.
+    pub fn spare_names(&mut self, fact: &Fact) {
+        match fact {
+            // A test's parameters are values.
+            Fact::Test { name, .. } => name.split(['[', '(']).take(1).for_each(|name| self.spare(name)),
+            Fact::Flow { topic, id: name, .. }
+            | Fact::FlowEffect { topic, effect: name, .. }
+            | Fact::FlowTotal { topic, effect: name, .. }
+            | Fact::SparePlace { topic, place: name } => {
+                self.spare(topic);
+                self.spare(name);
+            }
+            Fact::Unfollowed { topic: name, .. }
+            | Fact::NoFlow { topic: name, .. }
+            | Fact::Assertion { name, .. }
+            | Fact::Command { name, .. } => self.spare(name),
+            _ => {}
+        }
+    }
+
+    /// Whether the secret `name` must not be shown: it is hidden, and no mere [setting](is_setting).
+    pub fn guards(&self, name: &str, secret: &Secret) -> bool {
+        secret.dump.is_some()
+            || secret.value.as_ref().is_some_and(|Value(value)| {
+                self.conceal(value) != value.as_str() && (secret.is_password(name) || !is_setting(value))
+            })
     }
 
     /// Whether `reference` stands for a value.
@@ -250,7 +288,12 @@ impl Mask {
 
     /// `text` with references in place of values.
     pub fn conceal<'a>(&self, text: &'a str) -> Cow<'a, str> {
-        self.replace(text, true)
+        self.replace(text, Extent::Values)
+    }
+
+    /// The same for what a program has printed, which may have only a piece of a value. Pieces can't be revealed again.
+    pub fn conceal_output<'a>(&self, text: &'a str) -> Cow<'a, str> {
+        self.replace(text, Extent::Output)
     }
 
     /// The same for words with spaces between them. A value that spans several is split again when it is revealed.
@@ -265,7 +308,9 @@ impl Mask {
 
     /// The words of a command, with one reference for each run of them that a value was split into.
     pub fn conceal_runs(&self, mut words: Vec<String>) -> Vec<String> {
-        for Needle { text, reference, .. } in self.needles.iter().filter(|one| !one.reference.contains('|')) {
+        let mut plain = Vec::from_iter(self.needles.iter().filter(|(_, one)| !one.reference.contains('|')));
+        plain.sort_by_key(|(text, _)| std::cmp::Reverse(text.len()));
+        for (text, Needle { reference, .. }) in plain {
             let own = split(text);
             while let Some(at) = words.windows(own.len().max(2)).position(|run| run == own) {
                 words.splice(at..at + own.len(), [reference.replace('}', &format!("{SPLIT}}}"))]);
@@ -274,40 +319,11 @@ impl Mask {
         words
     }
 
-    fn replace<'a>(&self, text: &'a str, hides_words: bool) -> Cow<'a, str> {
-        let dumps = self.dumps.iter().filter(|_| hides_words);
-        dumps.fold(self.replace_values(text, hides_words), |text, dump| {
+    fn replace<'a>(&self, text: &'a str, extent: Extent) -> Cow<'a, str> {
+        let dumps = self.dumps.iter().filter(|_| extent > Extent::Keys);
+        dumps.fold(self.needles.replace(text, extent), |text, dump| {
             dump.conceal(&text, &self.public).map_or(text, Cow::Owned)
         })
-    }
-
-    fn replace_values<'a>(&self, text: &'a str, hides_words: bool) -> Cow<'a, str> {
-        let is_cut = text.contains('…');
-        let may_occur =
-            |needle: &&Needle| (hides_words || !needle.is_word) && (is_cut || text.contains(&needle.text));
-        // A pipeline may add a token for each of its messages.
-        let needles: Vec<&Needle> = if self.needles.len() <= FEW_NEEDLES {
-            self.needles.iter().filter(may_occur).collect()
-        } else {
-            self.candidates(text).into_iter().filter(may_occur).collect()
-        };
-        if needles.is_empty() {
-            return Cow::Borrowed(text);
-        }
-        let (mut result, mut at) = (String::new(), 0);
-        while let Some(letter) = text[at..].chars().next() {
-            let found = needles
-                .iter()
-                .rev()
-                .filter_map(|needle| Some((needle.length_at(text, at)?, &*needle.reference)));
-            let kept = reference_at(&text[at..]).map(|reference| (reference.len(), reference));
-            let (length, new) = kept
-                .or_else(|| found.max_by_key(|(length, _)| *length))
-                .unwrap_or((letter.len_utf8(), &text[at..at + letter.len_utf8()]));
-            result.push_str(new);
-            at += length;
-        }
-        Cow::Owned(result)
     }
 
     /// Like [`Self::conceal`], but the text stays JSON of the same shape: only strings change, and keys keep plain words.
@@ -322,24 +338,40 @@ impl Mask {
             };
             let Some(end) = inner.find(is_end) else { break };
             rest = &inner[end + 1..];
-            result.extend([before, "\"", &self.replace(&inner[..end], !rest.starts_with(':')), "\""]);
+            let extent = if rest.starts_with(':') { Extent::Keys } else { Extent::Values };
+            result.extend([before, "\"", &self.replace(&inner[..end], extent), "\""]);
         }
         result + &self.conceal(rest)
     }
 
-    /// Conceals all texts of `fact`.
-    pub fn conceal_fact(&self, fact: &mut Fact) {
+    /// Conceals all texts of `fact`, after it has [spared its names](Self::spare_names).
+    pub fn conceal_fact(&mut self, fact: &mut Fact) {
+        if self.needles.is_empty() && self.dumps.is_empty() {
+            return;
+        }
+        self.spare_names(fact);
         match fact {
-            _ if self.needles.is_empty() && self.dumps.is_empty() => {}
             Fact::Lesson { json } | Fact::Compare { json, .. } | Fact::Discover { settings: json } => {
                 *json = self.conceal_json(json);
             }
-            _ => fact.change_texts(&mut |text| {
-                if let Cow::Owned(concealed) = self.conceal(text) {
+            _ => fact.change_texts(&mut |field, text| {
+                let extent = if OUTPUTS.contains(&field) { Extent::Output } else { Extent::Values };
+                if let Cow::Owned(concealed) = self.replace(text, extent) {
                     *text = concealed;
                 }
             }),
         }
+    }
+
+    /// Conceals only the free texts of a `fact` that was recorded before this mask was [learned](Learned).
+    pub fn conceal_earlier(&self, fact: &mut Fact) {
+        fact.change_texts(&mut |field, text| {
+            if OUTPUTS.contains(&field)
+                && let Cow::Owned(concealed) = self.conceal_output(text)
+            {
+                *text = concealed;
+            }
+        });
     }
 
     /// `text` with values in place of references. Unknown ones stay.
@@ -378,20 +410,6 @@ impl Mask {
             }
         }
         result + &text[end..]
-    }
-}
-
-impl Needle {
-    /// How much of `text` it covers from `at` on, if it is there.
-    fn length_at(&self, text: &str, at: usize) -> Option<usize> {
-        let rest = &text[at..];
-        let Some(after) = rest.strip_prefix(&self.text) else {
-            let same = rest.bytes().zip(self.text.bytes()).take_while(|(one, other)| one == other).count();
-            return (same >= START_BYTES_MIN && rest.get(same..)?.starts_with('…')).then_some(same);
-        };
-        let is_inside =
-            text[..at].ends_with(char::is_alphanumeric) || after.starts_with(char::is_alphanumeric);
-        (!self.is_word || !is_inside).then_some(self.text.len())
     }
 }
 
@@ -437,7 +455,7 @@ mod tests {
             assert_eq!(mask.conceal(hidden), hidden);
             assert_eq!(mask.reveal(hidden), text);
         }
-        assert_eq!(mask.conceal("got first lin…"), "got {secret:PEM}…");
+        assert_eq!(mask.conceal("got first lin…"), "got {secret:PEM|piece}…");
     }
 
     #[test]
@@ -451,22 +469,85 @@ mod tests {
     }
 
     #[test]
-    fn many_other_values_change_nothing() {
-        let (mut few, mut many) = (Mask::default(), Mask::default());
-        for (name, value) in [("URL", "amqp://u:first-password@mq"), ("PIN", "1234"), ("B", "first-password")]
-        {
-            few.add(name, value, true);
-            many.add(name, value, true);
-            for number in 0..FEW_NEEDLES {
-                many.add(&format!("{name}-{number}"), &format!("{number:08}-{name}"), true);
-            }
+    fn the_longest_value_counts_among_many_that_begin_alike() {
+        let mut mask = mask(&[("A", "eyJhbGci-é"), ("B", "eyJhbGci-è-1"), ("PIN", "eyJ")]);
+        (0..300).for_each(|number| mask.add(&format!("T{number}"), &format!("eyJhbGci-é{number}"), true));
+        let text = "eyJhbGci-é27 eyJhbGci-é2999 eyJhbGci-é. eyJhbGci-è-1 eyJ eyJh";
+        assert_eq!(
+            mask.conceal(text),
+            "{secret:T27} {secret:T299}9 {secret:A}. {secret:B} {secret:PIN} eyJh"
+        );
+    }
+
+    #[test]
+    fn pieces_of_a_value_are_hidden_in_output_and_ordinary_words_stay() {
+        let mask = mask(&[
+            ("TOKEN", "ghp_4f9Kq2ZxW7m1Lp8Rt5Yv3Bn6Cd0Hs2Je"),
+            ("DB_PASSWORD", "correct-horse-battery-staple"),
+            ("URL", "postgres://app@database:15432/production"),
+        ]);
+        for (text, hidden) in [
+            ("assert 'ghp_4f9Kq2Zx...3Bn6Cd0Hs2Je' == 'x'", "assert '*...*' == 'x'"),
+            ("'ghp_4f9Kq2[14 chars]Cd0Hs2Je' != ''", "'*[14 chars]*' != ''"),
+            ("expected:<ghp_4f9Kq2ZxW7m1[L]p8Rt5Yv3Bn6>", "expected:<*[L]*>"),
+            ("'correct-hors...attery-staple'", "'*...*'"),
+            ("begins with correct-horse-bat.", "begins with *."),
+        ] {
+            let concealed = mask.conceal_output(text);
+            assert_eq!(
+                references(&concealed).fold(concealed.to_string(), |all, (one, _)| all.replace(one, "*")),
+                hidden
+            );
+            assert_eq!(mask.conceal(text), text, "a plan must come back as it was");
         }
-        for text in
-            ["1234", "12345", "is first-password", "first-pa…", "first-p…", "amqp://u:first-password@mq", ""]
-        {
-            assert_eq!(many.conceal(text), few.conceal(text), "{text}");
+        let harmless = "waiting for postgres... an incorrect-horse at database:15432 in production...";
+        assert_eq!(mask.conceal_output(harmless), harmless);
+    }
+
+    #[test]
+    fn names_stay_but_tokens_and_parameters_in_them_do_not() {
+        let mut mask = mask(&[
+            ("AWS_KEY", "test"),
+            ("ROUTING_KEY", "orders.created.v2"),
+            ("TOPIC", "orders-7f3a9c2e"),
+            ("PASSWORD", "correct-horse-7"),
+            ("PASSPHRASE", "battery-staple"),
+            ("TOKEN", "4f9Kq2ZxW7m1"),
+        ]);
+        assert_eq!(mask.conceal("key=test"), "key={secret:AWS_KEY}");
+        let test =
+            |name: &str| Fact::Test { name: name.to_owned(), step: String::new(), detail: String::new() };
+        let topic = |name: &str| Fact::NoFlow { topic: name.to_owned(), reason: format!("{name} is idle") };
+        for (mut fact, wanted) in [
+            (test("test_up.Up.test_small"), test("test_up.Up.test_small")),
+            (test("test_login[battery-staple]"), test("test_login[{secret:PASSPHRASE}]")),
+            (test("TestLogin/correct-horse-7"), test("TestLogin/{secret:PASSWORD}")),
+            (topic("shop/orders.created.v2"), topic("shop/orders.created.v2")),
+            (topic("orders-7f3a9c2e"), topic("orders-7f3a9c2e")),
+            (topic("user.4f9Kq2ZxW7m1"), topic("user.{secret:TOKEN}")),
+        ] {
+            mask.conceal_fact(&mut fact);
+            assert_eq!(fact, wanted);
         }
-        assert_eq!(many.conceal("first-password 00000007-PIN"), "{secret:B} {secret:PIN-7}");
+    }
+
+    #[test]
+    #[cfg(not(live))]
+    fn what_a_run_learns_is_hidden_in_its_earlier_lines() {
+        use crate::history::Wire;
+        let (mut mask, mut bytes) = (Mask::default(), Vec::new());
+        assert!(mask.clone().into_learned().mask().is_none());
+        mask.learn("message-1", "4f9Kq2ZxW7m1", false);
+        mask.learn_field("token");
+        mask.into_learned().put(&mut bytes);
+        let late = Learned::take(&mut &bytes[..]).unwrap().mask().unwrap();
+        let line = "sends 4f9Kq2ZxW7m1, then {'id': 'a1b2c3d4e5', 'token': 'z9y8x7w6v5'}";
+        let concealed = late.conceal_output(line);
+        assert_eq!(
+            concealed,
+            "sends {secret:message-1}, then {'id': 'a1b2c3d4e5', 'token': '{secret:token}'}"
+        );
+        assert!(may_conceal(line, &concealed) && !may_conceal(&line.replace("then", "or"), &concealed));
     }
 
     #[test]

@@ -190,7 +190,8 @@ impl Messages {
             return gaps;
         }
         let is_known = |topic: &&str| {
-            self.ledger.flows.contains_key(*topic) || self.unfollowed.iter().any(|(other, _)| other == topic)
+            let mut all = self.ledger.flows.keys().chain(self.unfollowed.iter().map(|(other, _)| other));
+            all.any(|other| self.accepted.is_same(other, topic))
         };
         let unknown = self.accepted.topics().filter(|topic| !is_known(topic));
         gaps.extend(unknown.map(|topic| format!("`accept-messages` names `{topic}`, which is no flow")));

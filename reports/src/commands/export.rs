@@ -20,6 +20,7 @@ use script::Script;
 use serde_json::json;
 use sim::history::NodeIndex;
 use sim::inspect::{Files, Inspection, Then};
+use sim::secrets::Mask;
 use sim::text::counted;
 use std::net::IpAddr;
 use std::path::Path;
@@ -78,10 +79,11 @@ pub(crate) fn export(program: &Program, arguments: &ExportArgs) -> Result<Exit> 
             .for_each(|fault| println!("  not in the script: {}", sim::text::harmless(fault)));
         println!("Run it with: python3 {}", folder.join(SCRIPT).display());
     }
-    let fails = arguments.is_tried.then(|| attempt(program, &run, folder)).transpose()?;
+    let shows = arguments.is_tried.then(|| attempt(program, &run, folder)).transpose()?;
+    let fails = shows.map(|shows| shows && script.simulated.is_empty());
     if program.json() {
         let line = json!({"v": 1, "type": "exported", "folder": folder, "from-ns": from_ns, "left-out": script.left_out,
-            "fails-too": fails});
+            "simulated": script.simulated, "fails-too": fails});
         println!("{line}");
     }
     Ok(if fails == Some(false) { Exit::NothingRan } else { Exit::Success })
@@ -98,15 +100,32 @@ fn warn_of_copies(node: &str, program: &programs::Program) {
     }
 }
 
+/// An export has the real commands, variables and files. So it may have settings from an env file, but no secret.
+fn check_secrets(run: &PastRun) -> Result<()> {
+    let mut mask = Mask::of_plan(&run.plan);
+    run.events().for_each(|event| mask.spare_names(&event.fact));
+    let sources = |is_guarded: bool| {
+        let all = run.plan.secrets.iter().filter(|(name, secret)| mask.guards(name, secret) == is_guarded);
+        Vec::from_iter(all.map(|(name, secret)| sim::text::harmless(&secret.source(name)))).join("; ")
+    };
+    let (secrets, settings) = (sources(true), sources(false));
+    if !secrets.is_empty() {
+        bail!(
+            "the commands and files of this run would give secrets away: {secrets}. Repeat it with made-up values that stand \
+             in the compose file or scenario itself"
+        );
+    }
+    if !settings.is_empty() {
+        eprintln!("note: the export has the values of these settings: {settings}");
+    }
+    Ok(())
+}
+
 fn check(run: &PastRun, arguments: &ExportArgs) -> Result<()> {
     if !run.plan.is_programs() {
         bail!("only a run of unmodified programs can be exported");
     }
-    if !run.plan.secrets.is_empty() {
-        bail!(
-            "this run uses secrets or a dump, which its commands and files would give away: repeat it with made-up values"
-        );
-    }
+    check_secrets(run)?;
     if arguments.from.is_some_and(|from_ns| from_ns > run.capsule.sim_ns) {
         bail!("this run ends at {}: name an earlier time with `--from`", moment(run.capsule.sim_ns));
     }
@@ -159,7 +178,7 @@ fn repeat(program: &Program, run: &PastRun, from_ns: u64) -> Result<(Vec<Server>
     Ok((servers, std::mem::take(&mut *lock(&talks))))
 }
 
-/// Runs the script once. Returns whether it has seen the real servers fail too.
+/// Runs the script once. Returns whether it has seen a sign of the failure.
 fn attempt(program: &Program, run: &PastRun, folder: &Path) -> Result<bool> {
     let mut command = std::process::Command::new("python3");
     command.arg(folder.join(SCRIPT)).env("PATH", sim::host::of_plan(&run.plan, sim::host::path));

@@ -3,11 +3,12 @@
 use super::past::PastRun;
 use anyhow::Result;
 use scenarios::ScenarioError;
-use sim::history::{Event, Observer, Recorder};
+use sim::history::{Event, Fact, Observer, Recorder};
 use sim::inspect::Inspection;
-use sim::secrets::Mask;
+use sim::secrets::{Mask, may_conceal, references};
 use sim::stack::{CannotRun, Deployment, Stack};
 use sim::world::{self, Limits, Outcome};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Runs the plan of `run` again, and stores nothing.
@@ -41,6 +42,8 @@ pub(crate) struct Witness {
     recorder: Arc<Mutex<Option<Recorder>>>,
     /// The length of the stored history, which may have been cut off.
     events_most: u64,
+    /// The stored facts with references, by their numbers. The run may learn their secrets only later.
+    concealed: Arc<BTreeMap<u64, Fact>>,
 }
 
 /// The history of a repeated run up to some moment.
@@ -54,7 +57,13 @@ pub(crate) struct Prefix {
 impl Witness {
     pub(crate) fn of(run: &PastRun) -> Self {
         let recorder = Arc::new(Mutex::new(Some(Recorder::new(None, Vec::new()))));
-        Self { recorder, events_most: run.capsule.events }
+        let has_reference =
+            |fact: &Fact| fact.fields().iter().any(|(_, text)| references(text).next().is_some());
+        // Most histories have none, and their bytes tell that sooner.
+        let has_any = references(&String::from_utf8_lossy(run.history())).next().is_some();
+        let facts = (0..).zip(run.events().take_while(|_| has_any).map(|event| event.fact));
+        let concealed = Arc::new(facts.filter(|(_, fact)| has_reference(fact)).collect());
+        Self { recorder, events_most: run.capsule.events, concealed }
     }
 
     /// Stops hashing, at `at_ns`.
@@ -72,9 +81,16 @@ impl Observer for Witness {
     fn observe(&mut self, event: &Event) {
         let mut recorder = lock(&self.recorder);
         if let Some(recorder) = recorder.as_mut().filter(|recorder| recorder.events() < self.events_most) {
-            recorder.record(event.clone());
+            let stored = self.concealed.get(&recorder.events()).filter(|stored| fits(&event.fact, stored));
+            recorder.record(Event { fact: stored.unwrap_or(&event.fact).clone(), ..*event });
         }
     }
+}
+
+/// Whether `fact` differs from the `stored` one only where that has references to secrets.
+fn fits(fact: &Fact, stored: &Fact) -> bool {
+    let mut fields = fact.fields().into_iter().zip(stored.fields());
+    fact.word() == stored.word() && fields.all(|((_, text), (_, stored))| may_conceal(&text, &stored))
 }
 
 /// What to tell if a repeated run differs.

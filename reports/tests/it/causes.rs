@@ -290,6 +290,23 @@ fault = [{ at = "1.5s", for = "100ms", inject.crash = { role = "redis" } }]
 }
 
 #[test]
+#[ignore = "slow: starts a real server"]
+fn an_export_confirms_nothing_by_reading_what_a_simulated_power_loss_has_left() {
+    let scenario = r#"
+name = "unsynced"
+duration = "2s"
+nodes.redis = { run = "redis-server --protected-mode no --appendonly yes --appendfsync no --dir /", ready = 6379 }
+workload = { client = "redis", rate = "10/s", clients = 1, reads = 0 }
+fault = [{ at = "1.5s", for = "100ms", inject.power-loss = { role = "redis" } }]
+"#;
+    let needs = "redis-server --version; PATH=$PATH:/usr/sbin unshare -rnm ip link add name one type veth; python3 --version";
+    let Some(folder) = Folder::with(&[("unsynced.toml", scenario)], needs) else { return };
+    folder.expect("$H run unsynced.toml", 1, &[]);
+    let text = folder.expect("$H export latest bug --try", 4, &["NOT CONFIRMED", "power"]);
+    assert!(!text.contains("FAILS with real"), "{text}");
+}
+
+#[test]
 #[ignore = "takes 8 s"]
 fn a_later_fault_or_request_changes_no_earlier_event() {
     let Some(folder) = Folder::with(&[("cluster.toml", CLUSTER)], "etcd --version") else { return };

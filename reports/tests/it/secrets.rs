@@ -129,6 +129,98 @@ fn no_value_of_a_kubernetes_secret_or_a_recording_is_in_the_store_or_in_a_report
     assert!(search(&project.0.path().join("out")) > 10);
 }
 
+const PIPELINE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/survive/systems/pipeline");
+
+#[test]
+#[ignore = "slow: it runs a pipeline"]
+fn a_pipeline_keeps_its_topic_and_hides_the_tokens_that_it_logs_before_it_sends_them() {
+    needs_programs!();
+    if is_missing("redis") {
+        return;
+    }
+    let project = Project::new();
+    let copy = |name: &str, edits: &[(&str, &str)]| {
+        let text = fs::read_to_string(Path::new(PIPELINE).join(name)).unwrap();
+        let text = edits.iter().fold(text, |text, (old, new)| text.replace(old, new));
+        fs::write(project.0.path().join(name), text).unwrap();
+    };
+    // It logs each token alone, and a further one in a message that it never sends.
+    let logs = r#"print("next", order["token"], {"token": "planted" + secrets.token_hex(8)}); time.sleep(0.1); broker.call("XADD""#;
+    let topic = r#"os.environ["TOPIC"]"#;
+    copy("app.py", &[(r#""tok""#, r#""planted""#), (r#"broker.call("XADD""#, logs), (r#""orders""#, topic)]);
+    copy("compose.yaml", &[("{ BUG:", r#"{ TOPIC: "${ROUTING_KEY}", ZONE: "${ZONE}", BUG:"#)]);
+    fs::write(project.0.path().join(".env"), "ROUTING_KEY=orders.created\nZONE=Europe/Berlin\n").unwrap();
+    let fuzz = "fuzz compose.yaml --seeds 4 --jobs 1 --fail-fast --set workload.poison-messages=false";
+    let (code, text) = project.hogwash(fuzz, &[]);
+    assert!(code == Some(1) && text.contains("of orders.created is stuck"), "{text}");
+    assert!(project.hogwash("replay latest", &[]).1.contains("same history"));
+    assert_eq!(project.hogwash("report latest --output out/page.html", &[]).0, Some(0));
+    assert!(search(&project.0.path().join("out")) > 3);
+    // An export repeats the run, and compares it with the stored history.
+    let (code, text) = project.hogwash("export latest bug", &[]);
+    assert!(code == Some(0) && text.contains("`ZONE` in"), "{text}");
+}
+
+#[test]
+fn an_export_names_the_secret_that_it_would_give_away() {
+    needs_programs!();
+    let project = Project::new();
+    let scenario = r#"
+name = "fails"
+duration = "1s"
+secrets.LOGIN = {}
+nodes.job = { run = "false", env = { LOGIN = "{secret:LOGIN}" }, restart = "never" }
+"#;
+    fs::write(project.0.path().join("fails.toml"), scenario).unwrap();
+    let variables = [("LOGIN", "ann:planted")];
+    assert_eq!(project.hogwash("run fails.toml", &variables).0, Some(1));
+    let (code, text) = project.hogwash("export latest bug", &variables);
+    assert!(code == Some(2) && text.contains("away: `LOGIN` in the environment"), "{text}");
+}
+
+const SUITE: &str = r#"
+import os, unittest
+
+class Login(unittest.TestCase):
+    def test_small(self):
+        os.environ["AWS_SECRET_ACCESS_KEY"]
+
+    def test_token(self):
+        token = os.environ["API_TOKEN"]
+        print(token[:13] + "..." + token[-14:])
+        self.assertEqual(token[:-1], "")
+"#;
+
+#[test]
+fn a_suite_keeps_its_names_and_stores_no_piece_of_a_secret() {
+    needs_programs!();
+    let project = Project::new();
+    fs::write(project.0.path().join("test_login.py"), SUITE).unwrap();
+    let token = "planted4f9Kq2ZxW7m1Lp8Rt5Yv3planted6Cd0H";
+    let variables = [("AWS_SECRET_ACCESS_KEY", "test"), ("API_TOKEN", token), ("DB_PASSWORD", PLANTED)];
+    let fuzz = |test: &str| {
+        let python = format!("python3 -Xurl=db://u:{PLANTED}@db/x?t=a{token} -m unittest");
+        project.hogwash(
+            &format!("fuzz --seeds 1 --jobs 1 --junit out/a.xml --test {test} -- {python}"),
+            &variables,
+        )
+    };
+    let (code, text) = fuzz("test_login.Login.test_small");
+    assert_eq!(code, Some(0), "{text}");
+    assert!(
+        fs::read_to_string(project.0.path().join("out/a.xml"))
+            .unwrap()
+            .contains("test_login.Login.test_small")
+    );
+    let (code, text) = fuzz("test_login.Login.test_token");
+    assert!(
+        code == Some(1) && text.contains("test_login.py") && text.contains("{secret:API_TOKEN|piece}"),
+        "{text}"
+    );
+    assert!(project.hogwash("replay latest", &variables).1.contains("same history"));
+    assert!(search(&project.0.path().join("out")) > 3);
+}
+
 #[test]
 fn a_replay_says_what_it_needs_and_notices_another_value() {
     needs_programs!();

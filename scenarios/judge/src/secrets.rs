@@ -41,9 +41,9 @@ pub(crate) fn hide(name: &str, value: &str, is_password: bool) {
     let in_literal = value.replace('\\', r"\\").replace('\'', r"\'");
     let escaped = [value.replace('\'', "''"), in_literal.replace('"', "\\\""), in_literal];
     with_mask(|mask| {
-        mask.add(name, value, is_password);
+        mask.learn(name, value, is_password);
         for (number, text) in (2..).zip(escaped).filter(|(_, text)| text != value) {
-            mask.add(&format!("{name}~{number}"), &text, is_password);
+            mask.learn(&format!("{name}~{number}"), &text, is_password);
         }
     });
 }
@@ -68,7 +68,7 @@ pub(crate) fn record_as<T: DeserializeOwned>(fact: Fact) {
 /// Records `fact` with its secrets masked, such that its JSON still `is_valid`.
 pub(crate) fn record_with(mut fact: Fact, is_valid: &dyn Fn(&Value) -> bool) {
     // The history would mask the text of the JSON, in which a password may be `null`, or end within an escape.
-    let mask = with_mask(std::mem::take);
+    let mut mask = with_mask(std::mem::take);
     match &mut fact {
         Fact::Lesson { json } => conceal_json(&mask, json, is_valid),
         Fact::Compare { experiment, json } => {

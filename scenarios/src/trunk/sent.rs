@@ -70,7 +70,7 @@ macro_rules! as_in_histories {
     )*};
 }
 
-as_in_histories!(bool, u64, String, NodeIndex, Fact);
+as_in_histories!(bool, u64, String, NodeIndex, Fact, sim::secrets::Learned);
 
 macro_rules! by_fields {
     ($($type:ident { $($field:ident)* })*) => {$(
@@ -88,7 +88,7 @@ macro_rules! by_fields {
 
 by_fields! {
     Case { table row column }
-    Coverage { statics marks situations faults files names cases moments has_threads assertions }
+    Coverage { statics marks situations faults files names cases moments has_threads assertions learned }
     Event { at_ns node fact }
     LostFile { path bytes is_gone }
     Moment { at_ns node step }

@@ -26,6 +26,17 @@ pub(super) struct Traced {
 #[derive(Clone, Default)]
 struct Kept(Arc<Mutex<Vec<Event>>>);
 
+impl Kept {
+    /// The history as a store has it, without the secrets that its run has `learned`.
+    fn events(&self, learned: &sim::secrets::Learned) -> Vec<Event> {
+        let mut events = take(&self.0);
+        if let Some(mask) = learned.mask() {
+            events.iter_mut().for_each(|event| mask.conceal_earlier(&mut event.fact));
+        }
+        events
+    }
+}
+
 impl Observer for Kept {
     fn observe(&mut self, event: &Event) {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).push(event.clone());
@@ -62,9 +73,9 @@ impl Tracer<'_> {
             return Some(traced);
         }
         let kept = Kept::default();
-        self.pace.run(plan, self.stack, Sandbox::default(), vec![Box::new(kept.clone())])?;
+        let report = self.pace.run(plan, self.stack, Sandbox::default(), vec![Box::new(kept.clone())])?;
         gaps.push("the run doesn't fail when it is traced, so no code is named".to_owned());
-        Some(Traced { events: take(&kept.0), ..Traced::default() })
+        Some(Traced { events: kept.events(&report.coverage.learned), ..Traced::default() })
     }
 
     /// The run of `plan`, if the law holds in it. It has traps only where the `failing` run has first been from `from_ns` on, and
@@ -99,6 +110,7 @@ impl Tracer<'_> {
         (!pace.is_over()).then_some(())?;
         let (outcome, cut) = sandbox::within(self.budget, &stop, &|| pace.is_over(), run);
         let outcome = outcome.ok().filter(|outcome| cut.is_none() && outcome.cut_off.is_none())?;
-        Some((laws.report(plan, &outcome), Traced { events: take(&kept.0), trace: take(&trace), from_ns: 0 }))
+        let events = kept.events(&outcome.coverage.learned);
+        Some((laws.report(plan, &outcome), Traced { events, trace: take(&trace), from_ns: 0 }))
     }
 }

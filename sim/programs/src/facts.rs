@@ -26,7 +26,7 @@ thread_local! {
 
 /// Records a line of a program's output: a fact, or else a note.
 pub(crate) fn record(line: &str) {
-    tracing::debug!(target: "hogwash_output", "{}", node::with_mask(|mask| mask.conceal(line)));
+    tracing::debug!(target: "hogwash_output", "{}", node::with_mask(|mask| mask.conceal_output(line)));
     if crate::harness::hear(line) {
         return;
     }

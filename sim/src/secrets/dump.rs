@@ -2,6 +2,7 @@
 //!
 //! Programs quote, cut, split and escape values, so words are compared, and not whole values. A phrase is up to three words in a row.
 
+use super::span_in;
 use super::words::{SEED, Word, mixed, words};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
@@ -180,12 +181,6 @@ impl fmt::Debug for Dump {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.hash.fmt(formatter)
     }
-}
-
-/// Where `part`, a slice of `text`, is in it.
-fn span_in(text: &str, part: &str) -> Range<usize> {
-    let start = part.as_ptr().addr() - text.as_ptr().addr();
-    start..start + part.len()
 }
 
 fn from_hex(digits: &str) -> Option<Vec<u8>> {

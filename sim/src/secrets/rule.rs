@@ -10,6 +10,9 @@ const BYTES_MIN: usize = 8;
 const WORD_LETTERS_MAX: usize = 11;
 /// From this length on, letters with digits within a value are taken for a token.
 const TOKEN_BYTES_MIN: usize = 16;
+/// The longest number and the longest word within a name.
+const NAME_DIGITS_MAX: usize = 4;
+const NAME_LETTERS_MAX: usize = 20;
 /// A value with more parts is a document, and no secret.
 const PARTS_MAX: usize = 200;
 /// How the names of passwords end.
@@ -39,6 +42,57 @@ pub(super) fn is_plain(value: &str) -> bool {
     is_word(value)
         || value.parse::<IpAddr>().is_ok()
         || value.starts_with('/') && value.split('/').all(is_word)
+}
+
+/// Whether no person would write the letters and digits of `word`, as in `a1b2c3`, unlike `orders2024` or `OrderCreated`.
+fn is_random_word(word: &str) -> bool {
+    let is_same_run = |one: &u8, next: &u8| {
+        one.is_ascii_digit() == next.is_ascii_digit()
+            && !(one.is_ascii_lowercase() && next.is_ascii_uppercase())
+    };
+    let runs = Vec::from_iter(word.as_bytes().chunk_by(is_same_run));
+    let is_number = |run: &[u8]| run[0].is_ascii_digit();
+    let is_odd = |run: &[u8]| {
+        let is_mixed = run.len() > 2 && run[1].is_ascii_uppercase() && run.iter().any(u8::is_ascii_lowercase);
+        !is_number(run) && (run.len() <= 2 || is_mixed)
+    };
+    let numbers = runs.iter().filter(|run| is_number(run)).count();
+    numbers > usize::from(word.len() < TOKEN_BYTES_MIN)
+        || runs.iter().any(|run| run.len() > if is_number(run) { NAME_DIGITS_MAX } else { NAME_LETTERS_MAX })
+        || word.len() >= BYTES_MIN && runs.iter().filter(|run| is_odd(run)).count() > 1
+}
+
+fn ascii_words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|letter: char| !letter.is_ascii_alphanumeric())
+}
+
+/// The random words of `text`. A number is none, since any log has times and counts.
+pub(super) fn random_words(text: &str) -> impl Iterator<Item = &str> {
+    ascii_words(text).filter(|word| word.contains(char::is_alphabetic) && is_random_word(word))
+}
+
+pub(super) fn looks_random(text: &str) -> bool {
+    random_words(text).next().is_some()
+}
+
+/// Whether `text` consists of words that a person has chosen, such as `orders.created`.
+pub(super) fn is_name(text: &str) -> bool {
+    text.chars().all(|letter| letter.is_alphanumeric() || " ._-/:,".contains(letter))
+        && !ascii_words(text).any(is_random_word)
+}
+
+/// Whether `text` has digits as passwords do, and not only in a word such as `v2`.
+pub(super) fn has_number(text: &str) -> bool {
+    ascii_words(text)
+        .any(|word| word.contains(char::is_numeric) && (word.len() > 3 || word.starts_with(char::is_numeric)))
+}
+
+/// Whether `value` consists of ordinary words and has no login, such as `Europe/Berlin` or `http://api:8000`.
+pub fn is_setting(value: &str) -> bool {
+    let is_of_url = |rest: &str| rest.starts_with("//") || rest.starts_with(char::is_numeric);
+    let is_port = |word: &str| word.parse::<u16>().is_ok();
+    value.split(':').skip(1).all(is_of_url)
+        && value.split([':', '/']).all(|word| is_port(word) || is_name(word))
 }
 
 /// Whether `name` is that of a password, such as `DB_PASSWORD` or `apiKey`.

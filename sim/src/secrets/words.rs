@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 /// From this length on, the start of a word stands for it, since logs cut long values short.
-const START_LETTERS: usize = super::START_BYTES_MIN;
+const START_LETTERS: usize = super::needles::PIECE_BYTES_MIN;
 /// The offset of FNV-1a.
 pub(super) const SEED: u64 = 0xcbf2_9ce4_8422_2325;
 

@@ -234,7 +234,8 @@ fn run_here(
     let busy_ns = world.nodes.iter().map(|node| node.cpu.busy_ns()).collect();
     let simulated_ns = world.event_queue.now_ns();
     let (digest, events, observers) = world.recorder.finish();
-    let (trace, coverage) = (trace::end(), reached::end());
+    let (trace, mut coverage) = (trace::end(), reached::end());
+    coverage.learned = world.mask.into_learned();
     let power_losses = world.power_losses;
     let outcome = Outcome {
         digest,

@@ -1,6 +1,7 @@
 //! What a team accepts for its flows, such as `doubled orders`.
 
 use sim::plan::Plan;
+use sim::secrets::Mask;
 
 /// The setting with those lines.
 pub const ACCEPT: &str = "workload.accept-messages";
@@ -32,9 +33,12 @@ impl Harm {
     }
 }
 
-pub(super) struct Accepted(Vec<(Harm, String)>);
+pub(super) struct Accepted {
+    entries: Vec<(Harm, String)>,
+    mask: Mask,
+}
 
-fn parse(text: &str) -> Result<Accepted, String> {
+fn parse(text: &str) -> Result<Vec<(Harm, String)>, String> {
     let entry = |entry: &str| {
         let (word, topic) = entry.split_once(' ')?;
         WORDS.iter().find(|(known, _)| *known == word).map(|(_, harm)| (*harm, topic.trim().to_owned()))
@@ -46,7 +50,7 @@ fn parse(text: &str) -> Result<Accepted, String> {
         )
     };
     let entries = text.split([',', '\n']).map(str::trim).filter(|entry| !entry.is_empty());
-    entries.map(|text| entry(text).ok_or_else(|| wrong(text))).collect::<Result<_, _>>().map(Accepted)
+    entries.map(|text| entry(text).ok_or_else(|| wrong(text))).collect()
 }
 
 /// Checks a value of [`ACCEPT`].
@@ -59,16 +63,23 @@ pub fn check_accepted(text: &str) -> Result<(), String> {
 
 impl Accepted {
     pub(super) fn of(plan: &Plan) -> Self {
-        plan.settings.get(ACCEPT).and_then(|text| parse(text).ok()).unwrap_or(Self(Vec::new()))
+        let entries = plan.settings.get(ACCEPT).and_then(|text| parse(text).ok()).unwrap_or_default();
+        Self { entries, mask: Mask::of(&plan.secrets) }
+    }
+
+    /// Whether these are one topic. The plan or the history may have a reference to a secret in its name.
+    pub(super) fn is_same(&self, one: &str, other: &str) -> bool {
+        one == other || self.mask.reveal(one) == self.mask.reveal(other)
     }
 
     pub(super) fn has(&self, harm: Harm, topic: &str) -> bool {
         let is_loss = matches!(harm, Harm::Unconfirmed | Harm::BrokerLoss);
-        self.0.iter().any(|(own, name)| name == topic && (*own == harm || is_loss && *own == Harm::Lost))
+        let covers = |own: Harm| own == harm || is_loss && own == Harm::Lost;
+        self.entries.iter().any(|(own, name)| covers(*own) && self.is_same(name, topic))
     }
 
     pub(super) fn topics(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(|(_, topic)| topic.as_str())
+        self.entries.iter().map(|(_, topic)| topic.as_str())
     }
 }
 
@@ -78,7 +89,10 @@ mod tests {
 
     #[test]
     fn a_line_accepts_one_harm_for_one_topic() {
-        let accepted = parse("doubled orders, lost clicks\nbroker-loss mails").unwrap();
+        let entries = parse("doubled orders, lost clicks\nbroker-loss mails, lost of.4f9Kq2Zx").unwrap();
+        let mut accepted = Accepted { entries, mask: Mask::default() };
+        accepted.mask.add("TENANT", "4f9Kq2Zx", false);
+        assert!(accepted.has(Harm::Lost, "of.{secret:TENANT}") && !accepted.has(Harm::Lost, "of.{secret:B}"));
         assert!(accepted.has(Harm::Doubled, "orders") && !accepted.has(Harm::Lost, "orders"));
         assert!(accepted.has(Harm::BrokerLoss, "clicks") && !accepted.has(Harm::Doubled, "clicks"));
         assert!(accepted.has(Harm::BrokerLoss, "mails") && !accepted.has(Harm::Lost, "mails"));

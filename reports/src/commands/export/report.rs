@@ -14,8 +14,7 @@ use std::fmt::Write as _;
 
 const HOW: &str = "It needs Linux, Python 3.9, `ip`, `unshare` and `nsenter`, and the servers' programs on the `PATH`. It needs no root. \
     Each server gets its own address and host name in a private network, and a copy of its folder in `nodes/` as its root. \
-    The host's files are read-only there, but this is no sandbox: read the commands first. Logs and changed files stay in `run/`. \
-    If the folders were taken after a power loss or other damage, they have that damage, and a fixed server may fail on them too.";
+    The host's files are read-only there, but this is no sandbox: read the commands first. Logs and changed files stay in `run/`.";
 
 pub(super) fn markdown(
     run: &PastRun,
@@ -47,6 +46,13 @@ pub(super) fn markdown(
         moment(script.from_ns),
         counted(sent, "request")
     );
+    for fault in &script.simulated {
+        let _ = writeln!(
+            text,
+            "It was only simulated that {}. The folders have the effects of that, so a fixed server may fail on them too.\n",
+            prose(fault)
+        );
+    }
     for fault in &script.left_out {
         let _ = writeln!(text, "The script leaves out that {}.\n", prose(fault));
     }

@@ -296,7 +296,13 @@ def reproduce() -> int:
     if not any(SCRIPT["signs"].values()):
         print("This script knows no sign of the failure, so read those.")
         return 4
-    print("\n  ".join(["FAILS with real processes too:", *shown]) if shown else "The failure didn't show.")
+    if not shown:
+        print("The failure didn't show.")
+    elif SCRIPT["simulated"]:
+        print("\n  ".join(["NOT CONFIRMED: real processes show the failure on the simulation's files:", *shown]))
+        print("\n  ".join(["Those files have the effects of faults that were only simulated:", *SCRIPT["simulated"]]))
+    else:
+        print("\n  ".join(["FAILS with real processes too:", *shown]))
     return 1 if shown else 0
 
 

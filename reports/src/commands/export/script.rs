@@ -9,7 +9,7 @@ use scenarios::describe;
 use scenarios::store::Broken;
 use scenarios::twin::Comparison;
 use serde::Serialize;
-use sim::fault::{Cause, Inject};
+use sim::fault::{Cause, Group, Inject};
 use sim::history::{Down, Event, Fact, NodeIndex};
 use std::collections::BTreeMap;
 
@@ -19,6 +19,8 @@ pub(super) struct Script {
     pub(super) signs: Signs,
     /// The faults that real processes can't be given, in words.
     pub(super) left_out: Vec<String>,
+    /// The earlier faults that may have made the failure, in words. Real processes only get the files that those have left.
+    pub(super) simulated: Vec<String>,
     /// The time of the run at which it begins.
     #[serde(skip)]
     pub(super) from_ns: u64,
@@ -184,10 +186,12 @@ impl Script {
             line: line.map(|line| [line.line, line.pattern]),
         };
         let nodes = servers.iter().map(node).collect();
-        let mut script = Self { nodes, signs, left_out: Vec::new(), from_ns, steps: Vec::new() };
+        let (left_out, simulated, steps) = Default::default();
+        let mut script = Self { nodes, signs, left_out, simulated, from_ns, steps };
         script.add_faults(run);
         script.add_processes(run);
         script.add_requests(run, talks);
+        script.simulated = script.simulated_faults(run);
         script.steps.sort_by(|one, other| one.at.total_cmp(&other.at));
         script
     }
@@ -199,6 +203,18 @@ impl Script {
 
     fn has(&self, name: &str) -> bool {
         self.nodes.iter().any(|node| node.name == name)
+    }
+
+    /// The faults before the script's start that damage files. If the script makes no fault itself, all before its start count.
+    fn simulated_faults(&self, run: &PastRun) -> Vec<String> {
+        let is_fault = |step: &Step| matches!(step.action, Action::Signal { .. } | Action::Cut { .. });
+        let makes_fault = self.steps.iter().any(is_fault);
+        let counts =
+            |inject: &Inject| !makes_fault || changes_files(inject) || inject.kind().group == Group::Disk;
+        let earlier = faults(run)
+            .into_iter()
+            .filter(|(fault, [start_ns, _], _)| *start_ns <= self.from_ns && counts(&fault.inject));
+        earlier.map(|(fault, ..)| describe::fault_in(&run.plan, fault)).collect()
     }
 
     /// Kills and starts, as the history has them.

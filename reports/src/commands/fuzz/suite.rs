@@ -153,7 +153,7 @@ impl<'a> Suites<'a> {
             true => below(&self.units[index], name),
             false => (self.units[index].runner != Runner::ExitCode).then(|| name.clone()),
         };
-        names.iter().filter_map(own).collect()
+        names.iter().filter_map(own).map(|name| project::PRIVATE.conceal_test(name)).collect()
     }
 
     /// The suite of the unit `index`, unless the chosen tests are those of others.

@@ -10,9 +10,6 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-/// The most values of payloads that are masked. Each one slows every line of the history down.
-const SECRETS_MAX: usize = 2000;
-
 /// The most bytes of a connection that may hold its login.
 const OPENING_MAX: usize = 4096;
 
@@ -148,10 +145,13 @@ pub(super) fn listen(wire: &RefCell<Wire>, mut hear: impl FnMut(Heard) + 'static
     });
 }
 
+fn field(path: &str) -> &str {
+    path.rsplit('.').next().unwrap_or(path)
+}
+
 /// Whether a field is named like a password or a token. Kafka's `key` is none.
 pub(super) fn is_secret(path: &str) -> bool {
-    let name = path.rsplit('.').next().unwrap_or(path);
-    path != "key" && crate::requests::is_credential(&name.to_ascii_lowercase())
+    path != "key" && crate::requests::is_credential(&field(path).to_ascii_lowercase())
 }
 
 #[derive(Default)]
@@ -162,11 +162,11 @@ struct Secrets {
 }
 
 impl Secrets {
-    /// The values of `content`. Its secrets are masked from now on, as those of recorded requests are, since programs may log them.
+    /// The values of `content`. Its secrets are masked, as those of recorded requests are, since programs may log them.
     fn read(&mut self, content: &Content, destination: &Destination) -> Values {
         let values = values(content);
         for (path, text) in values.iter() {
-            if self.masked.len() == SECRETS_MAX || self.harmless.contains(path) {
+            if self.harmless.contains(path) {
                 continue;
             }
             if !is_secret(path) {
@@ -178,6 +178,8 @@ impl Secrets {
                 && self.masked.insert(Digest::of(text.as_bytes()))
             {
                 crate::secrets::hide(&format!("message-{}", self.masked.len()), text, false);
+                // A message may be logged, and then never be sent.
+                sim::node::with_mask(|mask| mask.learn_field(field(path)));
             }
         }
         values

@@ -297,8 +297,9 @@ impl Trail {
             topic.names.add(&name, index);
             self.poison.extend(poison.map(|_| (digest, index)));
             if let Some(Naming { path, .. }) = self.flows.get(&*key) {
-                let is_shown =
-                    path.as_deref().is_some_and(|path| !is_secret(path) && value(values, path).is_some());
+                // A mail address is private, even if it is all that tells messages apart.
+                let is_shown = !name.contains('@')
+                    && path.as_deref().is_some_and(|path| !is_secret(path) && value(values, path).is_some());
                 let name = poison.or(is_shown.then_some(&name));
                 let name =
                     name.map_or_else(|| format!("#{index}"), |name| crate::secrets::cut(name, LETTERS_MAX));

@@ -44,10 +44,10 @@ macro_rules! facts {
                 match self { $(Self::$name { $($field),* } => vec![$((stringify!($field), $field.show())),*],)+ }
             }
 
-            /// Calls `change` with each of its texts.
-            pub(crate) fn change_texts(&mut self, change: &mut dyn FnMut(&mut String)) {
-                let mut visit = |field: &mut dyn std::any::Any| field.downcast_mut().map(&mut *change);
-                match self { $(Self::$name { $($field),* } => { $(visit($field);)* })+ }
+            /// Calls `change` with the name and the value of each field that is a text.
+            pub(crate) fn change_texts(&mut self, change: &mut dyn FnMut(&str, &mut String)) {
+                let mut visit = |name: &str, field: &mut dyn std::any::Any| field.downcast_mut().map(|text| change(name, text));
+                match self { $(Self::$name { $($field),* } => { $(visit(stringify!($field), $field);)* })+ }
             }
 
             pub(super) fn put_fields(&self, bytes: &mut Vec<u8>) {

@@ -1,7 +1,6 @@
 //! `mvn test`: takes the JVM that Surefire would fork, with its classes and properties, and gives it a launcher that reports facts.
 
 use super::build::{Call, Capture};
-use super::project::concealed;
 use super::unit::Unit;
 use anyhow::{Context, Result, bail, ensure};
 use scenarios::store::fingerprint;
@@ -134,7 +133,7 @@ fn unit(call: &Call, built: &Path) -> Result<Option<Unit>> {
             .iter()
             .flatten()
             .filter(|(name, _)| is_kept(name))
-            .map(|(name, value)| format!("-D{name}={}", concealed(value))),
+            .map(|(name, value)| format!("-D{name}={value}")),
     );
     let filters = FILTERS
         .iter()
@@ -150,7 +149,7 @@ fn unit(call: &Call, built: &Path) -> Result<Option<Unit>> {
         .iter()
         .filter(is_new)
         .filter(|(name, _)| !["_", "OLDPWD", "PWD", "SHLVL"].contains(&name.as_str()));
-    let mut variables = BTreeMap::from_iter(variables.map(|(name, value)| (name.clone(), concealed(value))));
+    let mut variables = BTreeMap::from_iter(variables.map(|(name, value)| (name.clone(), value.clone())));
     variables.insert("CLASSPATH".to_owned(), classes.join(":"));
     let (label, folder) = (call.label(), Some(call.folder.clone()));
     Ok(Some(Unit { label, runner: Runner::Facts, words, folder, variables, results: Vec::new() }))

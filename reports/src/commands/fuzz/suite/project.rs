@@ -4,8 +4,11 @@
 
 use anyhow::{Context, Result};
 use sim::fault::stalls::Frame;
+use sim::history::Fact;
+use sim::secrets::{Mask, is_harmless, is_setting, reference};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Component, Path, PathBuf};
+use std::sync::LazyLock;
 
 /// Files that mark the top of a project outside a repository.
 const MANIFESTS: [&str; 6] = ["Cargo.toml", "go.mod", "go.work", "package.json", "pom.xml", "pyproject.toml"];
@@ -120,18 +123,79 @@ impl Project {
 /// Whether plans may hold the `value` of the variable `name`. Others are stored by their names.
 pub(super) fn is_public(name: &str, value: &str) -> bool {
     let has_password = value.contains('@') || sim::secrets::password_fields(value).next().is_some();
-    sim::secrets::is_harmless(name, value)
-        || !has_password && OF_RUNTIMES.split_whitespace().any(|known| known == name)
+    is_harmless(name, value) || !has_password && OF_RUNTIMES.split_whitespace().any(|known| known == name)
 }
 
-/// `text`, or a reference if it is the value of a secret variable of the caller. A build tool may pass one on.
-pub(super) fn concealed(text: &str) -> String {
-    let all =
-        std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-    let mut secrets = all.filter(|(name, value)| !value.starts_with('/') && !is_public(name, value));
-    secrets
-        .find(|(_, value)| value == text)
-        .map_or_else(|| text.to_owned(), |(name, _)| sim::secrets::reference(&name))
+/// The caller's variables that may be secrets. A shell or a build tool may have put them into a test's command or variables.
+pub(super) static PRIVATE: LazyLock<Private> = LazyLock::new(Private::of_caller);
+
+pub(super) struct Private {
+    /// By their values.
+    names: BTreeMap<String, String>,
+    /// Those that are hidden within other texts too. A setting such as `Europe/Berlin` may be there by chance.
+    mask: Mask,
+}
+
+impl Private {
+    fn of_caller() -> Self {
+        let all = std::env::vars_os()
+            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+        let is_name = |name: &str| name.chars().all(|letter| letter.is_alphanumeric() || letter == '_');
+        let (mut names, mut mask) = (BTreeMap::new(), Mask::default());
+        for (name, value) in BTreeMap::from_iter(all) {
+            let is_password = !is_harmless(&name, "0");
+            let is_path = value.starts_with('/') && (!is_password || Path::new(&value).exists());
+            if !is_name(&name) || is_public(&name, &value) || is_path {
+                continue;
+            }
+            if !is_harmless("", &value) && (is_password || !is_setting(&value)) {
+                mask.add(&name, &value, is_password);
+            }
+            names.entry(value).or_insert(name);
+        }
+        Self { names, mask }
+    }
+
+    /// The `value` of a variable or a property, with references in place of secrets.
+    pub(super) fn conceal(&self, value: &str) -> String {
+        const SEPARATORS: [char; 7] = ['=', ':', '&', ';', '@', ',', ' '];
+        if let Some(name) = self.names.get(value) {
+            return reference(name);
+        }
+        // A plain password, such as `test`, counts only as a field's whole value, since paths have such words too.
+        let (text, mut result) = (self.mask.conceal(value), String::new());
+        for part in text.split_inclusive(SEPARATORS) {
+            let field = part.trim_end_matches(SEPARATORS);
+            let is_value = result.ends_with(['=', ':']) && !result.ends_with("{secret:");
+            match self.names.get(field).filter(|name| is_value && !is_harmless(name, "0")) {
+                Some(name) => result.extend([reference(name).as_str(), &part[field.len()..]]),
+                None => result.push_str(part),
+            }
+        }
+        result
+    }
+
+    /// The `name` of a test as histories have it: with references in place of the secrets among its parameters.
+    pub(super) fn conceal_test(&self, name: String) -> String {
+        if self.mask.conceal(&name) == name {
+            return name;
+        }
+        let mut mask = self.mask.clone();
+        mask.spare_names(&Fact::Test { name: name.clone(), step: String::new(), detail: String::new() });
+        mask.conceal(&name).into_owned()
+    }
+
+    /// A `word` of a command, such as `-Dname=value`, with references in place of secrets. The path of a file stays.
+    pub(super) fn conceal_word(&self, word: &str) -> String {
+        if Path::new(word).exists() {
+            return word.to_owned();
+        }
+        let word = self.mask.conceal(word);
+        match word.split_once('=') {
+            Some((name, value)) => format!("{name}={}", self.conceal(value)),
+            None => word.into_owned(),
+        }
+    }
 }
 
 /// The caller's line of `/etc/passwd`, unless that is root.
@@ -150,7 +214,7 @@ pub(super) fn account() -> Option<String> {
     ))
 }
 
-/// `command` with relative paths in place of those into the project.
+/// `command` with relative paths in place of those into the project, and with references in place of secrets.
 pub(in crate::commands::fuzz) fn portable(command: &[String]) -> Vec<String> {
     let here = std::env::current_dir().unwrap_or_default();
     let above =
@@ -167,7 +231,7 @@ pub(in crate::commands::fuzz) fn portable(command: &[String]) -> Vec<String> {
             || word.split_once('=').and_then(|(flag, path)| Some(format!("{flag}={}", relative(path)?)));
         relative(word).or_else(of_flag).unwrap_or_else(|| word.clone())
     };
-    command.iter().map(word).collect()
+    command.iter().map(word).map(|word| PRIVATE.conceal_word(&word)).collect()
 }
 
 /// How many folders above `here` the top of the project is. It has all that the relative paths among `words` lead to.

@@ -1,6 +1,6 @@
 //! A test program with its arguments, and the scenario that runs it.
 
-use super::project::{self, Project};
+use super::project::{self, PRIVATE, Project};
 use anyhow::{Context, Result};
 use scenarios::store::fingerprint;
 use serde_json::json;
@@ -129,7 +129,9 @@ impl Unit {
 
     /// Writes its scenario into `folder`, and returns the path of that.
     pub(super) fn write_scenario(&self, project: &Project, folder: &Path) -> Result<PathBuf> {
-        let words = Vec::from_iter(self.words.iter().map(|word| quoted(&project.inside(word))));
+        let words = Vec::from_iter(
+            self.words.iter().map(|word| quoted(&PRIVATE.conceal_word(&project.inside(word)))),
+        );
         let run = escape_placeholders(&words.join(" "));
         let start = self.folder.as_ref().or(project.top.is_none().then_some(&project.here));
         let start = project.inside(start.map_or(".".into(), |folder| folder.to_string_lossy()).as_ref());
@@ -141,13 +143,12 @@ impl Unit {
         );
         let name = name.trim_start_matches('-');
         let of_caller = project.variables.iter().map(|(name, value)| match project::is_public(name, value) {
-            true => (name.clone(), escape_placeholders(&project.inside(value))),
+            true => (name.clone(), escape_placeholders(&PRIVATE.conceal_word(&project.inside(value)))),
             false => (name.clone(), format!("{{secret:{name}}}")),
         });
-        let own = self
-            .variables
-            .iter()
-            .map(|(name, value)| (name.clone(), escape_placeholders(&project.inside(value))));
+        let own = self.variables.iter().map(|(name, value)| {
+            (name.clone(), escape_placeholders(&PRIVATE.conceal(&project.inside(value))))
+        });
         let home = std::env::var("HOME").ok().map(|home| ("HOME".to_owned(), home));
         let variables = BTreeMap::from_iter(home.into_iter().chain(of_caller).chain(own));
         let texts = variables.values().chain([&run]);
