@@ -59,6 +59,7 @@
 //! Laws use no clock, I/O or randomness.
 
 pub mod accepted;
+pub mod books;
 mod bounds;
 mod damage;
 pub mod effects;

@@ -10,6 +10,7 @@ use import::change::Checkout;
 use import::{Images, Project, ProjectFile, Selection};
 use scenarios::ScenarioError;
 use scenarios::scenario::Scenario;
+use sim::description::map::Life;
 use sim::plan::Plan;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -63,12 +64,13 @@ pub(crate) enum Faults {
     OfOneStyle,
 }
 
-/// The scenario of the compose file `word`.
+/// The scenario of the compose file `word`. If it has faults, it also has the map of a start with these `overrides`.
 pub(crate) fn scenario(
     program: &Program,
     word: &str,
     flags: &ComposeArgs,
     faults: Faults,
+    overrides: &[(String, String)],
 ) -> Result<Scenario> {
     let entry = Entry::find(program, Path::new(word), flags)?;
     let (path, call) = (&entry.system, program.call());
@@ -80,7 +82,14 @@ pub(crate) fn scenario(
             sim::text::quoted(word)
         );
     }
-    read(program, &entry, faults, true)
+    if faults == Faults::None {
+        return parsed(
+            program,
+            &built(program, &entry, &Selection { follows_messages: true, ..selection })?,
+            faults,
+        );
+    }
+    mapped(program, &entry, faults, overrides)
 }
 
 /// Reads the system at `path` as the other commands would, and returns its notes. Only `--build` builds it.
@@ -101,7 +110,8 @@ pub(crate) fn check(program: &Program, path: &Path, flags: &ComposeArgs) -> Resu
 
 /// The scenario of the cluster in the compose file of `entry`, without faults.
 pub(crate) fn of_entry(program: &Program, entry: &Entry) -> Result<Scenario> {
-    read(program, entry, Faults::None, false)
+    let selection = Selection { tests_cluster: true, ..entry.selection(program) };
+    parsed(program, &built(program, entry, &selection)?, Faults::None)
 }
 
 /// Adds the lines of code that the messages of each of the `failures` pass, above its cure. `found` has the same failures.
@@ -134,22 +144,51 @@ pub(crate) fn add_lines_of_flows(
     }
 }
 
-fn read(program: &Program, entry: &Entry, faults: Faults, follows_messages: bool) -> Result<Scenario> {
-    let path = &entry.system;
+/// The scenario of `entry` with `faults`, and with the map of a start that has these `overrides`.
+fn mapped(
+    program: &Program,
+    entry: &Entry,
+    faults: Faults,
+    overrides: &[(String, String)],
+) -> Result<Scenario> {
+    let mut selection = Selection { tests_cluster: true, follows_messages: true, ..entry.selection(program) };
+    let (project, mut map) = loop {
+        let project = built(program, entry, &selection)?;
+        let mut map = crate::mapping::of(program, &parsed(program, &project, Faults::None)?, overrides)?;
+        let jobs = map.programs.iter().filter(|(_, life)| **life == Life::Job).map(|(role, _)| role.clone());
+        let known = selection.jobs.len();
+        selection.jobs.extend(jobs);
+        if selection.jobs.len() == known {
+            map.programs.extend(selection.jobs.into_iter().map(|role| (role, Life::Job)));
+            break (project, map);
+        }
+        // Clients and faults have taken the new jobs for servers.
+    };
+    map.is_aimed = project.is_aimed(overrides);
+    let mut scenario = parsed(program, &project, faults)?;
+    map.put(&mut scenario.settings);
+    Ok(scenario)
+}
+
+/// The project of `entry`, with its builds. Its notes are said once, before any job is known.
+fn built(program: &Program, entry: &Entry, selection: &Selection) -> Result<Project> {
     let say = |text: &str| {
-        if !program.common.quiet {
+        if !program.common.quiet && selection.jobs.is_empty() {
             eprintln!("{text}");
         }
     };
-    let selection = Selection { tests_cluster: true, follows_messages, ..entry.selection(program) };
     let images = Images { sources: &program.images, may_build: entry.flags.may_build() };
-    let mut project = Project::read_with(path, &selection, Some(images))?;
+    let mut project = Project::read_with(&entry.system, selection, Some(images))?;
     project.notes.iter().for_each(|note| say(&format!("note: {note}")));
     if let Some(missing) = project.missing() {
         bail!(missing);
     }
     let unbuilt = project.build(&program.common.store, entry.flags.build, &say)?;
     project.lacking_builds(&unbuilt).iter().for_each(|note| say(&format!("note: {note}")));
+    Ok(project)
+}
+
+fn parsed(program: &Program, project: &Project, faults: Faults) -> Result<Scenario> {
     let origin = project.scenario_path();
     let text = project.scenario(origin.parent().unwrap_or(Path::new("")));
     let parse =

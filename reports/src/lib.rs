@@ -22,7 +22,11 @@ pub mod forms;
 mod inspect;
 #[cfg(not(live))]
 mod interrupt;
+#[cfg(not(live))]
+mod layout;
 mod log;
+#[cfg(not(any(live, hogwash_lean)))]
+mod mapping;
 #[cfg(not(live))]
 mod needs;
 mod options;

@@ -3,6 +3,7 @@
 //! All text is readable without the script, which adds zooming, panning and details.
 
 mod data;
+mod map;
 mod overview;
 mod passage;
 mod picture;

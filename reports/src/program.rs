@@ -119,6 +119,7 @@ pub(crate) fn exit(error: &anyhow::Error) -> Exit {
     #[cfg(not(live))]
     if error.is::<scenarios::sandbox::Cut>()
         || error.is::<programs::OtherRelease>()
+        || error.is::<crate::exit::Unstarted>()
         || matches!(error.downcast_ref(), Some(scenarios::shrink::ShrinkError::CutOff(_)))
     {
         return Exit::NothingRan;

@@ -2,6 +2,7 @@
 
 pub(crate) mod analyses;
 pub(crate) mod analysis;
+pub(crate) mod books;
 pub(crate) mod calls;
 pub(crate) mod causality;
 pub(crate) mod cause;

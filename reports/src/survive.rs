@@ -6,7 +6,6 @@ pub(crate) mod diagram;
 pub(crate) mod experiments;
 pub(crate) mod forms;
 pub(crate) mod kept;
-mod layout;
 pub(crate) mod markdown;
 pub(crate) mod origins;
 pub(crate) mod page;
@@ -376,7 +375,8 @@ impl<'a> Survey<'a> {
             (0, untested) => format!("no finding{so_far}, but {} not tested", counted(untested, "question")),
             (findings, _) => format!("{}{so_far}", counted(findings, "finding")),
         };
-        found + &unseen.unwrap_or_default()
+        let gaps = if self.start.books.close().is_none() { "; some work isn't judged" } else { "" };
+        found + &unseen.unwrap_or_default() + gaps
     }
 
     /// Whether a question has no answer, is undecided or isn't judged.

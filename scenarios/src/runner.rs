@@ -12,6 +12,7 @@ use crate::requests::Obstacles;
 use crate::statics;
 use crate::store::{self, Broken, Hits, Partial, Provenance, RunSummary, SUMMARY_VERSION, Store, StoredRun};
 use crate::trunk::{self, Mode};
+use invariants::books::{Accountant, Books};
 use invariants::outage::{Outage, Requests};
 use invariants::{Finding, Law, Verdict, Watch, recovers, service};
 use sim::coverage::Coverage;
@@ -100,6 +101,7 @@ pub struct RunReport {
     pub unstored: Option<String>,
     /// Every random draw, if [`Limits::trace`] is set.
     pub trace: Option<Arc<Vec<u8>>>,
+    pub(crate) books: Books,
 }
 
 /// A law's result.
@@ -143,6 +145,11 @@ impl LawReport {
 }
 
 impl RunReport {
+    /// What became of each part of the plan's map. They are empty if the run has no verdict anyway.
+    pub fn books(&self) -> &Books {
+        &self.books
+    }
+
     /// All violations of all laws, with fingerprints.
     pub fn broken(&self) -> Vec<Broken> {
         let laws = self.laws.iter();
@@ -218,6 +225,7 @@ impl RunReport {
                 .filter(|law| law.law.name == invariants::messages::LAW.name && law.finding.exercised > 0)
                 .flat_map(|law| law.finding.because.iter().flat_map(|text| text.lines()).map(str::to_owned))
                 .collect(),
+            books: self.books.clone(),
             provenance: Provenance::here(),
             programs: std::collections::BTreeMap::new(),
         }
@@ -305,6 +313,7 @@ impl Watching {
         let (outage, error) = (judge.requests.longest_outage(), judge.watch.error().map(str::to_owned));
         let why = judge.obstacles.why(plan);
         let mut coverage = Coverage { assertions: judge.reached.counts.clone(), ..outcome.coverage.clone() };
+        let books = judge.accountant.books(plan);
         let mut laws = judge.finish(plan);
         if let Some(names) = statics::mark(&mut coverage) {
             laws.iter_mut().for_each(|law| law.doubt(&names));
@@ -320,6 +329,11 @@ impl Watching {
             busy_ns: outcome.busy_ns.clone(),
             wall: Duration::ZERO,
             laws,
+            books: if nothing_served.is_none() && outcome.cut_off.is_none() {
+                books
+            } else {
+                Books::default()
+            },
             nothing_served,
             is_error,
             outage,
@@ -365,6 +379,7 @@ struct Judge {
     obstacles: Obstacles,
     requests: Requests,
     reached: assertions::Reached,
+    accountant: Accountant,
 }
 
 impl Judge {
@@ -374,6 +389,7 @@ impl Judge {
             obstacles: Obstacles::default(),
             requests: Requests::new(plan),
             reached: assertions::Reached::default(),
+            accountant: Accountant::default(),
         }
     }
 
@@ -383,6 +399,7 @@ impl Judge {
             self.obstacles.observe(event);
             self.requests.observe(event);
             self.reached.observe(event);
+            self.accountant.hear(&event.fact);
         }
     }
 

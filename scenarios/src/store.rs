@@ -8,6 +8,7 @@ pub(crate) use crate::error::cannot;
 use crate::error::ScenarioError;
 use crate::expectation::Judgement;
 use crate::{library, plan_file};
+use invariants::books::Books;
 use invariants::{Verdict, Violation};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -141,6 +142,9 @@ pub struct RunSummary {
     /// The flows of the team's own messages, what was irregular in them, and which aren't judged.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub flows: Vec<String>,
+    /// What became of each part of the plan's map.
+    #[serde(default, skip_serializing_if = "Books::is_empty")]
+    pub books: Books,
     /// What produced the run.
     pub provenance: Provenance,
     /// The machine's programs, libraries and other files that it used, by path, with their digests.
@@ -154,7 +158,8 @@ impl RunSummary {
         self.nothing_served.as_deref().filter(|_| self.violations.is_empty())
     }
 
-    /// The laws that are undecided, unless the plan allows that. No plan allows a harness to check nothing.
+    /// The laws that are undecided, unless the plan allows that. No plan allows a harness to check nothing. A gap in
+    /// the books counts as one of them.
     pub fn undecided(&self) -> impl Iterator<Item = &str> {
         let is_weak =
             |law: &String| self.unchecked.is_some() || self.judgements.get(law) != Some(&Judgement::Expected);
@@ -162,7 +167,7 @@ impl RunSummary {
             .verdicts
             .iter()
             .filter(move |(law, verdict)| **verdict == Verdict::Undecided && is_weak(law));
-        laws.map(|(law, _)| law.as_str())
+        laws.map(|(law, _)| law.as_str()).chain(self.books.close().is_none().then_some("some of its work"))
     }
 }
 

@@ -7,6 +7,7 @@
 mod activity;
 mod command;
 mod keys;
+pub mod map;
 mod product;
 pub mod products;
 mod replicas;
@@ -22,6 +23,7 @@ pub use workload::{Cure, Work, Workload};
 
 use crate::plan::{NodePlan, Plan};
 use keys::Keys;
+use map::Map;
 use std::collections::BTreeMap;
 
 /// Where an answer comes from.
@@ -35,6 +37,8 @@ pub enum Basis {
     Known,
     /// It is the plainest reading of the scenario, and may be wrong.
     Guessed,
+    /// The [map] shows it.
+    Observed,
 }
 
 /// An answer of a [`System`].
@@ -50,6 +54,10 @@ pub struct Answer<T> {
 impl<T> Answer<T> {
     fn declared(value: T) -> Self {
         Self { value, basis: Basis::Declared }
+    }
+
+    fn observed(value: T) -> Self {
+        Self { value, basis: Basis::Observed }
     }
 
     fn known(value: T) -> Self {
@@ -87,7 +95,7 @@ impl System {
     /// The system of a plan that will have these `settings` and `nodes`.
     pub fn new(settings: &BTreeMap<String, String>, nodes: &[NodePlan]) -> Self {
         let (keys, workload) = (Keys(settings), Workload::of(settings));
-        let roles = role::all(keys, nodes, workload);
+        let roles = role::all(keys, nodes, workload, &Map::of(settings).unwrap_or_default());
         Self { workload, replicas: replicas::all(keys, nodes, workload, &roles), roles }
     }
 

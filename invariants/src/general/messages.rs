@@ -10,6 +10,7 @@ mod ledger;
 mod settings;
 mod story;
 
+pub(crate) use accept::accepts_unjudged;
 pub use accept::{ACCEPT, check_accepted};
 pub use ledger::Ledger;
 pub use settings::{AUTO, POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, TAKE_TURNS, first_of, second_of};

@@ -152,7 +152,9 @@ fn show_software(program: &Program, batch: &Batch, is_sweep: bool) -> Result<()>
 
 fn select(program: &Program, arguments: &FuzzArgs, suites: Option<&suite::Suites<'_>>) -> Result<Selection> {
     let faults = if arguments.sweep { Faults::OfOneStyle } else { Faults::All };
-    let import = |word: &str| crate::compose::scenario(program, word, &arguments.compose, faults);
+    let import = |word: &str| {
+        crate::compose::scenario(program, word, &arguments.compose, faults, &arguments.overrides())
+    };
     if let Some(suites) = suites {
         let selection = selection::select(program.stack.as_ref(), &suites.files(), &[], import)?;
         return Ok(Selection { regressions: Vec::new(), unreadable: Vec::new(), ..selection });
@@ -366,7 +368,7 @@ fn finished(
         "never-fired": exercised::never_fired(program, summary), "never-happened": results.idle,
         "without-effect": results.without_effect, "untested": summary.untested,
         "nothing-served": summary.nothing_served, "undecided": summary.undecided,
-        "without-fault": summary.without_fault, "sweeps": how.sweeps,
+        "without-fault": summary.without_fault, "books": summary.books, "sweeps": how.sweeps,
         "exercised": summary.exercised, "page": sweep_page(program, summary, how),
         "partitions": summary.partitions, "minorities-asked": summary.minorities_asked,
         "longest-outage": report.longest.as_ref().map(|(outage, _)| crate::forms::json::outage(*outage)), "sim-ns": summary.sim_ns,
@@ -424,6 +426,7 @@ fn show(
     }
     show_expected(program, summary, how.started);
     report.lines().iter().for_each(|line| println!("{line}"));
+    summary.books.complaint().iter().for_each(|line| println!("{}", harmless(line)));
     println!("{}", report.outcome());
     let left = counted(how.left, "run");
     if how.failed_fast && how.left > 0 {
@@ -543,11 +546,11 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
     {
         Exit::NothingRan
     } else if how.is_strict && finished.is_weak {
-        Exit::Undecided
+        Exit::Undecided.with(&summary.books)
     } else if summary.runs <= summary.without_fault + summary.undecided + summary.errors {
         // No run has passed.
         Exit::NothingRan
     } else {
-        Exit::Success
+        Exit::Success.with(&summary.books)
     }
 }

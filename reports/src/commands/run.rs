@@ -39,7 +39,7 @@ pub(crate) fn run(program: &Program, arguments: &RunArgs) -> Result<Exit> {
         eprintln!("note: {note}");
     }
     let is_compose = compose::is_file(&arguments.scenario);
-    let scenario = scenario(program, &arguments.scenario, &arguments.compose)?;
+    let scenario = scenario(program, &arguments.scenario, &arguments.compose, &arguments.set)?;
     crate::needs::require([&scenario])?;
     let variant = arguments.variant.as_deref();
     let mut overrides = crate::cli::runs::overrides(&arguments.set, arguments.errors_for);
@@ -92,9 +92,14 @@ pub(crate) fn run(program: &Program, arguments: &RunArgs) -> Result<Exit> {
 }
 
 /// The scenario that `word` names: a compose file, a scenario's file, or a built-in one.
-pub(super) fn scenario(program: &Program, word: &str, flags: &ComposeArgs) -> Result<Scenario> {
+pub(super) fn scenario(
+    program: &Program,
+    word: &str,
+    flags: &ComposeArgs,
+    set: &[(String, String)],
+) -> Result<Scenario> {
     if compose::is_file(word) {
-        return compose::scenario(program, word, flags, compose::Faults::All);
+        return compose::scenario(program, word, flags, compose::Faults::All, set);
     }
     flags.refuse_for("a scenario")?;
     Ok(library::find(word, program.stack.as_ref())?)

@@ -43,7 +43,7 @@ pub(crate) fn run(program: &Program, shown: &Shown<'_>) {
     if let Some(why) = &report.unstored {
         eprintln!("error: the run isn't stored: {why}");
     }
-    if happened.only_reads {
+    if happened.only_reads && report.books().is_empty() {
         eprintln!(
             "warning: clients found no way to write, so they would notice no lost data: `http-create` names one, and `pages` says that reads are enough"
         );
@@ -80,7 +80,12 @@ pub(crate) fn run(program: &Program, shown: &Shown<'_>) {
     let verdict = RunVerdict::of(&report.laws);
     let why = report.nothing_served.as_ref().map_or(String::new(), |why| format!(": {}", harmless(why)));
     let is_error = report.is_error && verdict != RunVerdict::Violated;
-    let verdict = if is_error { paint.doubtful("ERROR, no verdict") } else { verdict.painted(paint) };
+    let is_unjudged = report.books().close().is_none() && report.broken().is_empty();
+    let verdict = match () {
+        () if is_error => paint.doubtful("ERROR, no verdict"),
+        () if is_unjudged => paint.doubtful("NOT JUDGED"),
+        () => verdict.painted(paint),
+    };
     println!("{verdict}: {}{why}", paint.strong(&title(report)));
     let next = next(program, report);
     let mut lines = conclusion::lines(
@@ -94,7 +99,7 @@ pub(crate) fn run(program: &Program, shown: &Shown<'_>) {
         let text = "requests take the CPU time that was measured on this host; with `--costs none`, computing is free and the run holds";
         lines.extend(conclusion::lines_of("costs", text));
     }
-    lines.iter().for_each(|line| println!("{}", harmless(line)));
+    lines.iter().chain(&report.books().complaint()).for_each(|line| println!("{}", harmless(line)));
     if program.common.verbose > 0 {
         details(program, shown, &analyses);
     }
@@ -209,7 +214,7 @@ pub(crate) fn exit(report: &RunReport, happened: &Happened, strict: bool) -> Exi
         !happened.never(&report.plan).is_empty() || !happened.without_effect(&report.plan).is_empty();
     let is_doubted = report.coverage.marks.contains_key(scenarios::statics::MARK)
         && report.laws.iter().any(|law| law.finding.verdict == Verdict::Undecided);
-    match exit_of(&report.laws, strict) {
+    match exit_of(&report.laws, strict).with(report.books()) {
         Exit::Success | Exit::Undecided if report.is_error || is_doubted || report.unchecked().is_some() => {
             Exit::NothingRan
         }

@@ -191,7 +191,7 @@ fn begin(program: &Program, arguments: &ShrinkArgs) -> Result<Begun> {
     }
     let of_scenario = arguments.variant.is_some() || arguments.seed.is_some() || !arguments.set.is_empty();
     if of_scenario || selection::is_scenario(path) {
-        let scenario = super::run::scenario(program, path, &arguments.compose)?;
+        let scenario = super::run::scenario(program, path, &arguments.compose, &arguments.set)?;
         let (variant, seed) = (arguments.variant.as_deref(), arguments.seed.unwrap_or(0));
         let plan = planner::plan(&scenario, stack, variant, seed, &arguments.set)?;
         return Ok(Begun { recorded: Recorded { plan, run: None }, origin: Some(path.to_owned()) });

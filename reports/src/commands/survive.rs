@@ -438,7 +438,12 @@ fn show(program: &Program, files: &Files<'_>, survey: &Survey<'_>) -> Vec<anyhow
 }
 
 fn judge(survey: &Survey<'_>, is_whole: bool, is_strict: bool) -> Exit {
-    survey.changes().iter().for_each(|line| eprintln!("{line}"));
+    let books = &survey.start.books;
+    survey
+        .changes()
+        .iter()
+        .chain(&books.complaint())
+        .for_each(|line| eprintln!("{}", sim::text::harmless(line)));
     if survey.answers.iter().any(|answer| survey.fails(answer)) {
         Exit::Violation
     } else if let Some(limit) = survey.answers.iter().find_map(|answer| answer.limit) {
@@ -459,8 +464,8 @@ fn judge(survey: &Survey<'_>, is_whole: bool, is_strict: bool) -> Exit {
         eprintln!("error: no question was tested");
         Exit::NothingRan
     } else if is_strict && survey.fails_strictly() {
-        Exit::Undecided
+        Exit::Undecided.with(books)
     } else {
-        Exit::Success
+        Exit::Success.with(books)
     }
 }

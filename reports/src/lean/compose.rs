@@ -23,7 +23,13 @@ pub(crate) enum Faults {
     OfOneStyle,
 }
 
-pub(crate) fn scenario(_: &Program, word: &str, _: &ComposeArgs, _: Faults) -> Result<Scenario> {
+pub(crate) fn scenario(
+    _: &Program,
+    word: &str,
+    _: &ComposeArgs,
+    _: Faults,
+    _: &[(String, String)],
+) -> Result<Scenario> {
     bail!(programs::effects::lean_lacks(&format!("the importer for `{word}`")))
 }
 

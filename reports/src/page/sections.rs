@@ -11,7 +11,7 @@ use super::data::Data;
 use super::passage::{self, Hop};
 use super::sign::SIGNS;
 use super::story::Story;
-use super::{Page, overview, picture};
+use super::{Page, map, overview, picture};
 use crate::run::analysis::{Analysis, Subject, Topic};
 use crate::run::cause;
 use crate::run::failures::{self, Failure};
@@ -20,6 +20,7 @@ use crate::run::requests::brings_own_clients;
 use crate::run::words::{self, brief, moment};
 use crate::survive::diagram;
 use render::markup::Markup;
+use sim::description::map::Map;
 use sim::history::Id;
 use sim::plan::Arrivals;
 use sim::text::counted;
@@ -43,6 +44,10 @@ pub(super) fn write(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
     let found = crate::run::analyses::of(&subject);
     markup.element("header", &[], |markup| header(page, data, &found, markup));
     markup.element("main", &[], |markup| {
+        let has_gaps = page.run.capsule.books.close().is_none();
+        if has_gaps {
+            system_map(page, markup);
+        }
         analyses::sections(&found, Topic::Cause, markup);
         analyses::sections(&found, Topic::Harm, markup);
         section("faults", "Faults and changes", markup, |markup| faults(page, data, markup));
@@ -65,9 +70,33 @@ pub(super) fn write(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
         if !page.sharing.is_empty() {
             section("sharing", "P^N and the measured value", markup, |markup| account::sharing(page, markup));
         }
+        if !has_gaps {
+            system_map(page, markup);
+        }
         analyses::sections(&found, Topic::Setup, markup);
         section("left-out", "Not on this page", markup, |markup| left_out(page, data, markup));
         section("again", "To run it again", markup, |markup| again(page, markup));
+    });
+}
+
+/// The map, if the plan has one, and what isn't judged in it.
+fn system_map(page: &Page<'_>, markup: &mut Markup) {
+    let (Some(map), books) = (Map::of(&page.run.plan.settings), &page.run.capsule.books) else { return };
+    section("map", "The system without faults", markup, |markup| {
+        map::draw(&map, books, markup);
+        for (subject, reason) in books.gaps() {
+            let cure = reason.cure().map(|cure| format!(" Cure: {cure}.")).unwrap_or_default();
+            markup.element("p", &[], |markup| {
+                markup.leaf("strong", &[], format!("{subject} isn't judged: "));
+                markup.prose(&format!("{reason}.{cure}"));
+            });
+        }
+        if let Some(line) = books.accepting() {
+            markup.element("p", &[], |markup| {
+                markup.prose("To accept that, put this line below `[workload]` in `hogwash.toml`:")
+            });
+            markup.leaf("pre", &[], line);
+        }
     });
 }
 
@@ -80,7 +109,8 @@ fn section(id: &str, title: &str, markup: &mut Markup, inside: impl FnOnce(&mut 
 
 fn header(page: &Page<'_>, data: &Data<'_>, found: &[Analysis], markup: &mut Markup) {
     let broken = data.laws.iter().any(|law| !law.violations.is_empty());
-    let all_held = data.laws.iter().all(|law| ["held", "not-exercised"].contains(&law.verdict));
+    let all_held = data.laws.iter().all(|law| ["held", "not-exercised"].contains(&law.verdict))
+        && page.run.capsule.books.close().is_some();
     let held = all_held && data.nothing_served.is_none() && data.laws.iter().any(|law| law.verdict == "held");
     let (class, sign) = match (broken, held) {
         // A run may miss a survey's target, though it breaks no law.

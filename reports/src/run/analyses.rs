@@ -30,6 +30,7 @@ const ALL: &[fn(&Subject<'_>) -> Analysis] = &[
     calls::analysis,
     super::harness::analysis,
     system::analysis,
+    super::books::analysis,
     software::analysis,
 ];
 

@@ -1,7 +1,6 @@
 //! What each operation depends on, as a table and as a map.
 
-use super::layout::{self, BOX};
-use super::picture;
+use crate::layout::{self, BOX};
 use judge::strain::Dependency;
 use render::markup::Markup;
 use std::collections::{BTreeMap, BTreeSet};
@@ -142,7 +141,7 @@ fn map(frame: &mut Markup, rows: &[Row<'_>]) {
             let facts = HEAD.iter().zip(cells(row.dependency)).map(|(head, cell)| format!("{head}: {cell}"));
             svg.element("g", &[("class", &class)], |link| {
                 link.leaf("title", &[], Vec::from_iter(facts).join("\n"));
-                picture::line(link, corners);
+                layout::line(link, corners);
             });
         }
         for ((_, name), place) in names.iter().zip(&layout.boxes) {

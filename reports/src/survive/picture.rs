@@ -1,7 +1,7 @@
 //! A picture of the system: its roles and links, each marked as failed, survived or untested.
 
-use super::layout::{self, BOX, Layout, Point};
 use super::{Survey, words};
+use crate::layout::{self, BOX, END, Layout, Point, line};
 use render::markup::Markup;
 use std::fmt::Display;
 use survive::answer::{Answer, Outcome};
@@ -11,8 +11,6 @@ use survive::stores;
 const MARGIN: usize = 16;
 /// The width of the word in the box of users.
 const USERS: usize = 48;
-/// The length of the level end of a link, which has its arrow.
-const END: usize = 14;
 /// Number of letters that fit a box.
 const LETTERS_MOST: usize = 13;
 /// Half the width of a mark, with some room.
@@ -106,17 +104,6 @@ fn part(svg: &mut Markup, mark: Mark, name: &str, inside: impl FnOnce(&mut Marku
         group.leaf("title", &[], format!("{name}: {}", mark.look()[2]));
         inside(group);
     });
-}
-
-/// A link with these `corners`, which ends level and with an arrow.
-pub(super) fn line(svg: &mut Markup, corners: &[Point]) {
-    let [rest @ .., (x, y)] = corners else { return };
-    let path = Vec::from_iter(rest.iter().map(|(x, y)| format!("{x} {y}"))).join("L");
-    let end = match rest.last().is_some_and(|(before, _)| before < x) {
-        true => format!("{} {y}H{x}m-7 -4l7 4l-7 4", x - END),
-        false => format!("{} {y}H{x}m7 -4l-7 4l7 4", x + END),
-    };
-    svg.leaf("path", &[("class", &"link"), ("d", &format!("M{path}L{end}"))], "");
 }
 
 /// Points along the link with these `corners`.

@@ -102,6 +102,7 @@ pub(crate) fn keep(store: &Path, plan: &Plan, history: &str) -> PastRun {
         plan_digest: plan_digest(plan),
         nothing_served: None,
         unchecked: None,
+        books: invariants::books::Books::default(),
         outage: None,
         power_losses: Vec::new(),
         untested: Vec::new(),

@@ -7,6 +7,8 @@
 mod needs;
 
 mod batches;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod books;
 mod calc;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod causes;

@@ -191,7 +191,7 @@ fn ids_that_begin_anew_after_a_restart_are_not_held() {
             ("uuid.uuid4()", "uuid.UUID(int=count)"),
         ];
         let pipeline = Pipeline::new("none", NO_POISON).edited(&edits);
-        pipeline.says("run compose.yaml", 0, &["its producer reuses the ID of"]);
+        pipeline.says("run compose.yaml", 4, &["not judged: orders: its producer reuses the ID of"]);
     }
 }
 

@@ -77,6 +77,8 @@ pub struct Selection {
     pub tests_cluster: bool,
     /// Whether the team's own messages are followed, if there is a broker and no web application.
     pub follows_messages: bool,
+    /// The roles that a run without faults has shown to be jobs.
+    pub jobs: BTreeSet<String>,
     /// The project's `hogwash.toml`. The fields above already have what it says in place of flags.
     pub file: Option<ProjectFile>,
 }
@@ -413,6 +415,10 @@ fn complete(
         file.check(containers, cluster.is_some())?;
     }
     let replaced = arguments.file.as_ref().map(|file| file.add_services(containers));
+    for job in containers.iter_mut().filter(|one| arguments.jobs.contains(&service::role(&one.name))) {
+        job.deployment.own.retain(|(key, _)| key != sim::description::ONCE);
+        job.deployment.own.push((sim::description::ONCE.to_owned(), "true".to_owned()));
+    }
     let may_guess = cluster.is_none() && !driven::builds_adapter(containers, workload, path);
     own_images::add_builds(containers, may_guess.then_some(path), arguments, notes)?;
     containers.iter_mut().filter(|_| cluster.is_none()).for_each(clusters::recognize);

@@ -26,6 +26,16 @@ impl Project {
         self.workload.iter().any(|(key, _)| REQUESTS.contains(&key.as_str()))
     }
 
+    /// Whether the file, or one of the command's `overrides`, says which client to use, or on what.
+    pub fn is_aimed(&self, overrides: &[(String, String)]) -> bool {
+        let set = overrides.iter().filter_map(|(name, _)| name.strip_prefix("workload."));
+        self.workload
+            .iter()
+            .map(|(key, _)| key.as_str())
+            .chain(set)
+            .any(|key| ["client", "target"].contains(&key))
+    }
+
     /// The ports of the host at which users reach it under Compose.
     pub fn published_ports(&self) -> Vec<u16> {
         let (target, port) = target(&self.workload).unzip();

@@ -24,6 +24,7 @@ mod host;
 mod ids;
 mod lesson;
 mod load;
+pub mod map;
 mod observe;
 mod past;
 pub mod poison;

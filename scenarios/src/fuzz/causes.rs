@@ -333,6 +333,7 @@ mod tests {
             power_losses: Vec::new(),
             untested: Vec::new(),
             flows: Vec::new(),
+            books: invariants::books::Books::default(),
             provenance: Provenance::here(),
             programs: BTreeMap::new(),
         };

@@ -55,6 +55,9 @@ pub struct Summary {
     pub without_fault: u64,
     /// Laws that a scenario asks for and that none of its runs exercised: scenario with variant, and law.
     pub untested: Vec<(String, String)>,
+    /// The work that some run hasn't judged.
+    #[serde(skip_serializing_if = "invariants::books::Books::is_empty")]
+    pub books: invariants::books::Books,
     /// Runs that exceeded their budget.
     pub cut_off: u64,
     /// Those of `cut_off` that are errors of the run, and no failures of the system.
@@ -238,6 +241,7 @@ impl Tally {
                 None => *summary.marks.entry(mark.clone()).or_default() += 1,
             }
         }
+        summary.books.add_gaps(&run_summary.books);
         summary.cases.extend(run_summary.cases.iter().cloned());
         let faults = summary.faults.entry(run.scenario.clone()).or_default();
         for (kind, roles) in &run_summary.faults {

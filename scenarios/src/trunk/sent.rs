@@ -3,6 +3,7 @@
 use crate::expectation::Expectation;
 use crate::runner::{LawReport, RunReport};
 use invariants::Finding;
+use invariants::books::Books;
 use invariants::outage::Outage;
 use sim::coverage::{Case, Coverage, Moment, Situation, Step};
 use sim::history::{Event, Fact, NodeIndex, Wire};
@@ -43,7 +44,7 @@ macro_rules! report {
     };
 }
 
-report!(digest events messages simulated_ns busy_ns nothing_served is_error outage power_losses coverage cut_off trace);
+report!(digest events messages simulated_ns busy_ns nothing_served is_error outage power_losses coverage cut_off trace books);
 
 fn law_report((name, (finding, named)): (String, (Finding, bool)), plan: &Plan) -> LawReport {
     let law = invariants::laws_of(&plan.stack).find(|law| law.name == name).expect("a law of this stack");
@@ -120,6 +121,7 @@ macro_rules! as_bytes {
 as_bytes! {
     &'static str: |text| text.as_bytes(), |run| interned(&String::from_utf8_lossy(run));
     Arc<Vec<u8>>: |trace| trace, |run| Arc::new(run.to_vec());
+    Books: |books| &serde_json::to_vec(books).expect("plain data"), |run| serde_json::from_slice(run).expect("books");
     Finding: |finding| &serde_json::to_vec(finding).expect("plain data"), |run| serde_json::from_slice(run).expect("a finding");
     PathBuf: |path| path.as_os_str().as_bytes(), |run| OsStr::from_bytes(run).into();
 }

@@ -1,5 +1,6 @@
 //! The runs without faults: when the system serves, what its users do and depend on, and what is broken from the start.
 
+mod books;
 mod charge;
 mod earlier;
 mod fallback;
@@ -18,10 +19,12 @@ use super::system::{Learning, Suspects, System};
 use super::usage::Usage;
 use super::{SECOND_NS, setting};
 use anyhow::Result;
+use invariants::books::Books;
 use pages::Pages;
 use programs::cluster::Setup;
 use programs::images::{Origin, origins};
 use serde::{Deserialize, Serialize};
+use sim::description::map::Map;
 use sim::description::{Work, Workload};
 use sim::history::{Fact, FailureKind};
 use sim::plan::Plan;
@@ -77,6 +80,15 @@ pub struct Start {
     /// The containers of a cluster that end, or don't get ready.
     #[serde(skip)]
     pub(crate) suspects: Suspects,
+    /// What the run that measures it has shown, until that is in the plan.
+    #[serde(skip)]
+    pub(crate) map: Map,
+    /// The roles that recorded requests pass.
+    #[serde(skip)]
+    pub(crate) recorded: BTreeSet<String>,
+    /// Which parts of the map its requests can test.
+    #[serde(skip_serializing_if = "Books::is_empty")]
+    pub books: Books,
     /// What computing costs.
     pub costs: crate::costs::Costs,
 }

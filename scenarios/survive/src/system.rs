@@ -229,7 +229,7 @@ impl System<'_> {
         plan: &Plan,
         slots: Vec<Slot>,
         traffic: Traffic,
-        meter: programs::costs::Meter,
+        (meter, mapper): (programs::costs::Meter, judge::map::Mapper),
     ) -> Result<(Watching, Traffic, (Keys, Routes))> {
         let watching = Arc::new(Mutex::new(Watching::new(plan, slots, &self.idle, Arc::default())));
         let roles = roles::all(plan);
@@ -238,15 +238,16 @@ impl System<'_> {
         let heard = traffic.clone();
         let listener =
             move |at_ns, activity| heard.lock().unwrap_or_else(PoisonError::into_inner).hear(at_ns, activity);
-        let read = readers.clone();
+        let (read, mapping) = (readers.clone(), mapper.clone());
         let reader = move |written: Written<'_>| {
             let (keys, routes) = &mut *read.lock().unwrap_or_else(PoisonError::into_inner);
             keys.read(written);
             routes.read(written);
+            mapping.read(written);
         };
         self.limited(&Arc::default(), |limits| {
             let observers: Vec<Box<dyn sim::history::Observer>> =
-                vec![Box::new(Watcher(watching.clone())), Box::new(meter)];
+                vec![Box::new(Watcher(watching.clone())), Box::new(meter), Box::new(mapper)];
             let taps: (world::Listener, Reader) = (Box::new(listener), Box::new(reader));
             world::run_tapped(plan, self.stack.clone(), observers, limits, taps)
         })??;

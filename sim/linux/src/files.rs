@@ -1,9 +1,10 @@
 //! Watches what programs do to their files, holds single calls, and changes files under running programs.
 //!
-//! All but [`watch`] and [`report_locks_as_busy`] work on the current node: call them within [`sim::control::on`]. Watching alone changes nothing in a run.
+//! All but [`watch`], [`overhear`] and [`report_locks_as_busy`] work on the current node: call them within [`sim::control::on`]. Watching alone changes nothing in a run.
 
 pub use crate::machine::tapped::{
-    get, is_open, is_ready, names, part, put, report_locks_as_busy, set_part, shared_name, stamp, watch,
+    get, is_open, is_ready, names, overhear, part, put, report_locks_as_busy, set_part, shared_name, stamp,
+    watch,
 };
 
 use bytes::Bytes;
@@ -85,6 +86,9 @@ pub enum Hold {
     /// Before it returns.
     After(Stream),
 }
+
+/// Hears the node and the path of each file that is opened for writing, and whether it is only appended to.
+pub type Overhearer = Box<dyn FnMut(sim::history::NodeIndex, &str, bool)>;
 
 /// Sees each call. It may use the functions of this module.
 pub type Watcher = Box<dyn FnMut(Touch<'_>) -> Option<Hold>>;

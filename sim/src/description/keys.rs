@@ -1,5 +1,6 @@
 //! The keys with which a scenario declares what a product's row would say.
 
+use super::map::Map;
 use super::{Duty, Failover, Kind};
 use crate::stack::{CLUSTER, listed_roles, program_roles};
 use std::collections::BTreeMap;
@@ -58,8 +59,9 @@ impl<'a> Keys<'a> {
 /// Checks that these keys fit each other in `settings`.
 ///
 /// # Errors
-/// One that contradicts another, or that would be ignored.
+/// One that contradicts another, or that would be ignored. A map that can't be read.
 pub fn check_keys(settings: &BTreeMap<String, String>) -> Result<(), String> {
+    settings.get(Map::KEY).map(|text| Map::parse(text)).transpose()?;
     let keys = Keys(settings);
     let declared =
         |role: &str, key: &str| Some(keys.get(role, key)).filter(|text| !["", "auto"].contains(text));

@@ -2,6 +2,7 @@
 
 use super::command::{Start, starts};
 use super::keys::{GIVES_UP_AFTER, KIND, Keys, PRODUCT, runs_once};
+use super::map::{Life, Map};
 use super::{Answer, Product, Workload};
 use crate::plan::NodePlan;
 use crate::stack::{CLUSTER, IMAGE, RUN};
@@ -81,7 +82,7 @@ impl Role {
 /// The keys in which a role has the addresses of others.
 const ADDRESSES: [&str; 3] = [RUN, "env", "after"];
 
-pub(super) fn all(keys: Keys<'_>, nodes: &[NodePlan], workload: &Workload) -> Vec<Role> {
+pub(super) fn all(keys: Keys<'_>, nodes: &[NodePlan], workload: &Workload, map: &Map) -> Vec<Role> {
     let mut members: BTreeMap<&str, Vec<String>> = BTreeMap::new();
     for node in nodes.iter().filter(|node| !node.is_client()) {
         members.entry(&node.role).or_default().push(node.name.clone());
@@ -93,6 +94,7 @@ pub(super) fn all(keys: Keys<'_>, nodes: &[NodePlan], workload: &Workload) -> Ve
         let is_awaited =
             names.iter().any(|other| keys.get(other, "after").split_whitespace().any(|role| role == name));
         let product = product(keys, name).filter(|_| !ends(name));
+        let life = map.programs.get(name);
         let is_asked = || names.iter().any(|other| !ends(other) && keys.names(other, &ADDRESSES, name));
         let is_followed =
             |other: &&&str| keys.names(name, &[RUN, "env"], other) && looks(keys, name) == looks(keys, other);
@@ -104,7 +106,9 @@ pub(super) fn all(keys: Keys<'_>, nodes: &[NodePlan], workload: &Workload) -> Ve
                 None if workload.adapter(keys.get("workload", "adapter")) == Some(name) => {
                     Answer::known(Kind::Client)
                 }
+                None if ends(name) && life == Some(&Life::Job) => Answer::observed(Kind::Job),
                 None if ends(name) => Answer::guessed(kind_of_ending(keys, name, is_awaited)),
+                None if life == Some(&Life::Runs) => Answer::observed(Kind::Server),
                 None if product.is_some() || !is_program => Answer::known(Kind::Server),
                 None => Answer::guessed(Kind::Server),
             },
@@ -118,6 +122,7 @@ pub(super) fn all(keys: Keys<'_>, nodes: &[NodePlan], workload: &Workload) -> Ve
             product,
             holds_data: match product {
                 Some(product) if product.value.holds_data => Answer::known(true),
+                _ if map.keeps_work(name) => Answer::observed(true),
                 _ => Answer::guessed(is_asked()),
             },
             names_others: names.iter().any(|other| keys.names(name, &ADDRESSES, other)),

@@ -1,5 +1,6 @@
 //! What a team accepts for its flows, such as `doubled orders`.
 
+use crate::books::{Subject, UNJUDGED};
 use sim::plan::Plan;
 
 /// The setting with those lines.
@@ -32,7 +33,12 @@ impl Harm {
     }
 }
 
-pub(super) struct Accepted(Vec<(Harm, String)>);
+#[derive(Default)]
+pub(super) struct Accepted {
+    harms: Vec<(Harm, String)>,
+    /// The setting for all laws, which accepts any gap in the books.
+    general: crate::accepted::Accepted,
+}
 
 fn parse(text: &str) -> Result<Accepted, String> {
     let entry = |entry: &str| {
@@ -46,7 +52,8 @@ fn parse(text: &str) -> Result<Accepted, String> {
         )
     };
     let entries = text.split([',', '\n']).map(str::trim).filter(|entry| !entry.is_empty());
-    entries.map(|text| entry(text).ok_or_else(|| wrong(text))).collect::<Result<_, _>>().map(Accepted)
+    let harms = entries.map(|text| entry(text).ok_or_else(|| wrong(text))).collect::<Result<_, _>>()?;
+    Ok(Accepted { harms, ..Accepted::default() })
 }
 
 /// Checks a value of [`ACCEPT`].
@@ -57,18 +64,26 @@ pub fn check_accepted(text: &str) -> Result<(), String> {
     parse(text).map(drop)
 }
 
+/// Whether `plan` accepts that the messages of `topic` aren't judged, in either of its settings.
+pub(crate) fn accepts_unjudged(plan: &Plan, topic: &str) -> bool {
+    Accepted::of(plan).has(Harm::Unjudged, topic)
+}
+
 impl Accepted {
     pub(super) fn of(plan: &Plan) -> Self {
-        plan.settings.get(ACCEPT).and_then(|text| parse(text).ok()).unwrap_or(Self(Vec::new()))
+        let own = plan.settings.get(ACCEPT).and_then(|text| parse(text).ok()).unwrap_or_default();
+        Self { general: crate::accepted::Accepted::of(plan), ..own }
     }
 
     pub(super) fn has(&self, harm: Harm, topic: &str) -> bool {
         let is_loss = matches!(harm, Harm::Unconfirmed | Harm::BrokerLoss);
-        self.0.iter().any(|(own, name)| name == topic && (*own == harm || is_loss && *own == Harm::Lost))
+        self.harms.iter().any(|(own, name)| name == topic && (*own == harm || is_loss && *own == Harm::Lost))
+            || harm == Harm::Unjudged
+                && self.general.has(UNJUDGED, &Subject::Topic(topic.to_owned()).to_string())
     }
 
     pub(super) fn topics(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(|(_, topic)| topic.as_str())
+        self.harms.iter().map(|(_, topic)| topic.as_str())
     }
 }
 

@@ -58,7 +58,7 @@ fn beside_requests(report: &RunReport, has_no_answers: bool) -> Vec<Try> {
 /// Tries the adapter of the scenario or compose file `word`.
 pub(super) fn check(program: &Program, word: &str, flags: &crate::cli::ComposeArgs) -> Result<Exit> {
     let scenario = match compose::is_file(word) {
-        true => compose::scenario(program, word, flags, compose::Faults::None)?,
+        true => compose::scenario(program, word, flags, compose::Faults::None, &[])?,
         false => {
             flags.refuse_for("a scenario").and_then(|()| Ok(library::find(word, program.stack.as_ref())?))?
         }

@@ -20,6 +20,8 @@ pub(super) struct Described {
     /// What differs from the system as it is deployed.
     pub(super) notes: Vec<String>,
     pub(super) is_imported: bool,
+    /// Whether the user has named its client or its target.
+    pub(super) is_aimed: bool,
     pub(super) declared: Declared,
     /// The file that describes it, unless it is built in.
     pub(super) file: Option<PathBuf>,
@@ -146,7 +148,7 @@ pub(super) fn described_as(
     let (mut skipped, mut declared) = (BTreeMap::new(), Declared::of_scenario(path));
     let (mut is_guessed, mut file) = (false, path.to_owned());
     let mut flags = Vec::new();
-    let mut lacks_smoke_test = false;
+    let (mut lacks_smoke_test, mut is_aimed) = (false, false);
     let is_imported = import::is_compose(path) || import::is_kubernetes(path);
     let scenario = if is_imported {
         let project;
@@ -154,6 +156,7 @@ pub(super) fn described_as(
         flags = missing_flags(program, arguments, &project);
         lacks_smoke_test =
             !project.names_requests() && arguments.set.iter().all(|(key, _)| key != "workload.description");
+        is_aimed = project.is_aimed(&arguments.set);
         let origin = project.scenario_path();
         let text = project.scenario(origin.parent().unwrap_or(Path::new("")));
         (skipped, declared) = (project.skipped_steps(), project.declared());
@@ -194,6 +197,7 @@ pub(super) fn described_as(
         },
         notes,
         is_imported,
+        is_aimed,
         declared,
         file: file.exists().then_some(file),
         unbuilt,

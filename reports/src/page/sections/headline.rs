@@ -21,6 +21,12 @@ pub(in crate::page) fn headline(page: &Page<'_>, data: &Data<'_>) -> String {
     if let Some(why) = data.nothing_served {
         return format!("Nothing served: {why}");
     }
+    let gaps = std::collections::BTreeSet::from_iter(
+        page.run.capsule.books.gaps().map(|(subject, _)| subject.to_string()),
+    );
+    if !gaps.is_empty() {
+        return format!("Not judged: {}", Vec::from_iter(gaps).join(", "));
+    }
     let undecided = of("undecided");
     let verdict = match of("held").len() {
         _ if !undecided.is_empty() => format!("The run couldn't decide {}", undecided.join(", ")),

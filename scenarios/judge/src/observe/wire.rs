@@ -4,6 +4,8 @@ mod decoding;
 mod disk;
 mod tls;
 
+pub(crate) use disk::SCRATCH;
+
 use super::step::{Kind, Step};
 use crate::requests::hurl::Served;
 use crate::requests::mail::Mail;

@@ -14,6 +14,7 @@ use crate::{setting, stores};
 use anyhow::Result;
 use invariants::logs::{Repeated, Severity};
 use invariants::outage::Window;
+use judge::map::Mapper;
 use programs::costs::Meter;
 use sim::plan::Plan;
 use sim::secrets::Mask;
@@ -36,8 +37,10 @@ impl System<'_> {
         let slot =
             |from_ns, to_ns| Slot { window: Window { from_ns, healed_ns: from_ns, to_ns }, fault: None };
         let (busy_ns, slots) = (busy.start, vec![slot(0, busy.start), slot(busy.start, busy.end)]);
-        let meter = Meter::detailed();
-        let (watching, traffic, (keys, routes)) = self.listen(&plan, slots, traffic, meter.clone())?;
+        let (meter, mapper) = (Meter::detailed(), Mapper::new(&plan, None));
+        let (watching, traffic, (keys, routes)) =
+            self.listen(&plan, slots, traffic, (meter.clone(), mapper.clone()))?;
+        start.map = mapper.map();
         self.note_endings(&watching, start);
         start.led = watching.led();
         let seen = watching.finish();

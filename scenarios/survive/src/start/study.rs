@@ -266,6 +266,7 @@ impl Start {
         self.warnings.splice(..0, study.notes.iter().cloned());
         // Only the requests of a steady load can test a question about a role or a link.
         self.links.extend(study.links.iter().map(|(from, to)| Link::new(from, to)));
+        self.recorded.extend(study.links.iter().flat_map(|(from, to)| [from.clone(), to.clone()]));
         self.stateless = self.workers.iter().filter(|role| !study.is_store(role)).cloned().collect();
         self.usage.roles.extend(study.working.iter().cloned());
         for (from, to) in &study.loaded {

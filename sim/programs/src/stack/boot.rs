@@ -8,6 +8,12 @@ use sim::{boot, time};
 use std::sync::Arc;
 
 pub(super) const SETTINGS: &[Setting] = &[
+    Setting {
+        name: sim::description::map::Map::KEY,
+        why: "set by hogwash for a compose file: what a run without faults has shown of its programs, connections and writes",
+        default: "",
+        kind: SettingKind::Text,
+    },
     Setting::choice(
         "workload.draw",
         "whether the seed draws the operations, options and load of clients, and the limits of known products: only in `sweeps`, in every run (`true`), or never (`false`)",

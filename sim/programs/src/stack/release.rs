@@ -30,14 +30,14 @@ impl fmt::Display for OtherRelease {
 
 impl std::error::Error for OtherRelease {}
 
-/// The first server that the built-in clients of `plan` test, and that would run another product than it names, or in a cluster
+/// The first server that the clients or messages of `plan` test, and that would run another product than it names, or in a cluster
 /// another release.
 pub fn other_release(plan: &Plan, stack: &dyn Stack) -> Option<OtherRelease> {
     let (system, setting) =
         (System::of(plan), |name: &str| plan.settings.get(name).map_or("", String::as_str));
-    // An adapter may lead to any product.
-    let is_adapter = *system.workload == Workload::ADAPTER;
-    let row = |role: &Role| if is_adapter { Some(role.product?.value) } else { system.workload.product() };
+    // An adapter may lead to any product, and so may the team's own messages.
+    let is_open = [Workload::ADAPTER, Workload::MESSAGES].contains(system.workload);
+    let row = |role: &Role| if is_open { Some(role.product?.value) } else { system.workload.product() };
     let targets =
         Vec::from_iter(listed_roles(setting("workload.target")).filter_map(|one| one.split(':').next()));
     let is_tested = |role: &str| {

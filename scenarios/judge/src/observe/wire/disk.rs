@@ -28,7 +28,8 @@ const LOG_READERS: std::ops::Range<u64> = 123..128;
 const INDEX_READY: usize = 12;
 
 /// Programs expect nothing of these folders at their next start.
-const SCRATCH: [&str; 7] = ["/tmp/", "/var/tmp/", "/dev/", "/proc/", "/run/", "/var/run/", "/var/log/"];
+pub(crate) const SCRATCH: [&str; 7] =
+    ["/tmp/", "/var/tmp/", "/dev/", "/proc/", "/run/", "/var/run/", "/var/log/"];
 
 /// A transaction that writes, from its first attempt to get the lock.
 struct Writing {

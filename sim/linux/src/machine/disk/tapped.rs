@@ -3,7 +3,7 @@
 use super::Disk;
 use super::names::HERE;
 use super::paths::Resolved;
-use crate::files::{Action, Entry, Hold, Touch, Watcher};
+use crate::files::{Action, Entry, Hold, Overhearer, Touch, Watcher};
 use crate::inspect::Wait;
 use crate::machine::errno::{Answer, Errno};
 use crate::machine::inspect::running_host;
@@ -36,6 +36,12 @@ thread_local! {
     static SHOWN: Cell<(Duration, usize)> = const { Cell::new((Duration::ZERO, 0)) };
     static ARE_LOCKS_BUSY: Cell<bool> = const { Cell::new(false) };
     static WATCHER: RefCell<Option<Watcher>> = const { RefCell::new(None) };
+    static OVERHEARER: RefCell<Option<Overhearer>> = const { RefCell::new(None) };
+}
+
+/// Tells `overhearer` which files the programs of all nodes write. It may listen beside a [watcher](watch).
+pub fn overhear(overhearer: Overhearer) {
+    OVERHEARER.set(Some(overhearer));
 }
 
 /// Shows `watcher` the calls of the programs on `nodes`.
@@ -208,9 +214,17 @@ impl Thread {
 
     pub(super) async fn before_writing(&self, path: &str, flags: i32) -> Answer<Option<Stream>> {
         let writes = flags & (libc::O_ACCMODE | libc::O_TRUNC | libc::O_CREAT) != 0;
-        let is_shown = writes && flags & libc::O_DIRECTORY == 0 && is_watched();
+        let is_shown = writes
+            && flags & libc::O_DIRECTORY == 0
+            && (is_watched() || OVERHEARER.with_borrow(Option::is_some));
         let Some(path) = is_shown.then(|| self.place(path, true)).flatten() else { return Ok(None) };
         let appends = flags & (libc::O_APPEND | libc::O_TRUNC | libc::O_EXCL) == libc::O_APPEND;
+        if let Some(node) = sim::control::current() {
+            OVERHEARER.with_borrow_mut(|one| one.iter_mut().for_each(|hear| hear(node, &path, appends)));
+        }
+        if !is_watched() {
+            return Ok(None);
+        }
         self.before(&path, if appends { Action::Append } else { Action::Write }).await
     }
 

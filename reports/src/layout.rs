@@ -1,21 +1,25 @@
 //! Places the boxes of a graph in columns. A link that passes a column has a lane of its own there, so it crosses no box.
 
+use render::markup::Markup;
+
+/// The length of the level end of a link, which has its arrow.
+pub(crate) const END: usize = 14;
 /// The size of a box, the room between two columns, and between two things in a column.
-pub(super) const BOX: (usize, usize) = (170, 44);
+pub(crate) const BOX: (usize, usize) = (170, 44);
 const GAP: (usize, usize) = (130, 22);
 /// The height of a lane.
 const LANE: usize = 10;
 /// How often each column is sorted by where its neighbours are.
 const SWEEPS: usize = 4;
 
-pub(super) type Point = (usize, usize);
+pub(crate) type Point = (usize, usize);
 
-pub(super) struct Layout {
+pub(crate) struct Layout {
     /// The left middle of each box.
-    pub(super) boxes: Vec<Point>,
+    pub(crate) boxes: Vec<Point>,
     /// The corners of each link, from its caller on.
-    pub(super) routes: Vec<Vec<Point>>,
-    pub(super) height: usize,
+    pub(crate) routes: Vec<Vec<Point>>,
+    pub(crate) height: usize,
 }
 
 /// A box or a lane.
@@ -68,7 +72,7 @@ fn stack(slots: &mut [Slot], wish: &[usize]) -> usize {
 }
 
 /// The layout of `count` boxes. Each link has the indexes of its caller and of another box.
-pub(super) fn of(count: usize, links: &[[usize; 2]]) -> Layout {
+pub(crate) fn of(count: usize, links: &[[usize; 2]]) -> Layout {
     let mut slots =
         Vec::from_iter(columns(count, links).into_iter().map(|column| Slot { column, height: BOX.1, y: 0 }));
     // The slots of each link, from left to right.
@@ -123,6 +127,17 @@ pub(super) fn of(count: usize, links: &[[usize; 2]]) -> Layout {
     };
     let boxes = (0..count).map(|slot| (left(slot), slots[slot].y)).collect();
     Layout { boxes, routes: chains.iter().enumerate().map(route).collect(), height }
+}
+
+/// A link with these `corners`, which ends level and with an arrow.
+pub(crate) fn line(svg: &mut Markup, corners: &[Point]) {
+    let [rest @ .., (x, y)] = corners else { return };
+    let path = Vec::from_iter(rest.iter().map(|(x, y)| format!("{x} {y}"))).join("L");
+    let end = match rest.last().is_some_and(|(before, _)| before < x) {
+        true => format!("{} {y}H{x}m-7 -4l7 4l-7 4", x - END),
+        false => format!("{} {y}H{x}m7 -4l-7 4l7 4", x + END),
+    };
+    svg.leaf("path", &[("class", &"link"), ("d", &format!("M{path}L{end}"))], "");
 }
 
 #[cfg(test)]

@@ -1,0 +1,31 @@
+//! The books of a survey: which parts of the map its requests can test.
+
+use super::Start;
+use crate::cluster::stand_ins;
+use crate::setting;
+use crate::system::System;
+use invariants::books::Accountant;
+use sim::description::{Work, Workload};
+use sim::plan::Plan;
+use std::collections::BTreeSet;
+
+impl System<'_> {
+    /// Adds the map of `start` to the plan, and gives `start` its books. `declared` is the plan before the start, and the user
+    /// has named its client or target if it `is_aimed`.
+    pub fn account(&mut self, start: &mut Start, declared: &Plan, is_aimed: bool) {
+        let mut map = std::mem::take(&mut start.map);
+        map.is_aimed = is_aimed;
+        map.put(&mut self.plan.settings);
+        let workload = Workload::of(&self.plan.settings);
+        let has_pages = |plan: &Plan| !setting(plan, "workload.pages").is_empty();
+        let only_reads =
+            start.effects.is_empty() && (workload.work == Work::Recording || has_pages(&self.plan));
+        // A survey of stand-ins says itself that it lacks the application.
+        let are_reads_enough = has_pages(declared)
+            || judge::has_recording(declared)
+            || stand_ins::replace_application(&self.plan, &start.usage);
+        let judged =
+            if workload.is_application() { &start.usage.roles | &start.recorded } else { BTreeSet::new() };
+        start.books = Accountant::of_survey(judged, only_reads && !are_reads_enough).books(&self.plan);
+    }
+}
