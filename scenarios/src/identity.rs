@@ -11,6 +11,8 @@ use crate::runner::RunReport;
 use crate::store::{self, Stamp};
 use serde::{Deserialize, Serialize};
 use sim::plan::Plan;
+use sim::secrets::{Secrets, reference};
+use sim::suite::Runner;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
@@ -158,6 +160,20 @@ impl Inputs {
 pub(crate) fn without_place(text: &str) -> String {
     let here = std::env::current_dir().ok().filter(|here| here.parent().is_some());
     here.map_or_else(|| text.to_owned(), |here| text.replace(&*here.to_string_lossy(), "."))
+}
+
+/// Removes the variables that a suite has of its shell by their names alone. Each shard has a shell of its own, with its number.
+pub(crate) fn without_shell(settings: &mut BTreeMap<String, String>, secrets: &mut Secrets) {
+    let is_of_suite =
+        |name: &&String| name.strip_suffix(".env").is_some_and(|role| Runner::of(settings, role).is_some());
+    for name in Vec::from_iter(settings.keys().filter(is_of_suite).cloned()) {
+        let mut words = shell_words::split(&settings[&name]).unwrap_or_default();
+        secrets.retain(|name, secret| {
+            let word = format!("{}={}", secret.variable.as_ref().unwrap_or(name), reference(name));
+            words.extract_if(.., |own| *own == word).count() == 0
+        });
+        settings.insert(name, shell_words::join(words));
+    }
 }
 
 /// `path` from the current folder, if it is in there.

@@ -19,7 +19,8 @@ use std::time::Duration;
 pub(crate) fn explain(program: &Program, arguments: &ExplainArgs) -> Result<Exit> {
     let store = program.store().optional();
     let path = arguments.run.to_str().context("the path is not UTF-8")?;
-    let recorded = replay::find(path, &store, program.stack.as_ref())?;
+    let mut recorded = replay::find(path, &store, program.stack.as_ref())?;
+    let _build = super::fuzz::Today::of(program, &mut recorded.plan)?;
     let asked = ShrinkOptions {
         fingerprint: arguments.fingerprint.clone(),
         budget: program.budget(),

@@ -7,7 +7,7 @@ mod failures;
 mod lines;
 mod suite;
 
-pub(crate) use suite::move_store;
+pub(crate) use suite::{Today, move_store};
 
 use super::set;
 use crate::batch::selection::{self, Selection};
@@ -53,7 +53,8 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     if let Some(suites) = suites.as_ref().filter(|suites| suites.has_verdicts()) {
         return suites.fuzz();
     }
-    let selection = select(program, arguments, suites.as_ref())?;
+    let mut selection = select(program, arguments, suites.as_ref())?;
+    let _builds = Today::of_all(program, selection.regressions.iter_mut().map(|(_, plan)| plan))?;
     let shrink_for = causes::time(arguments)?;
     let started = started(arguments, &selection)?;
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;

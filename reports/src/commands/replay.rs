@@ -34,6 +34,7 @@ pub(crate) fn replay(program: &Program, arguments: &ReplayArgs) -> Result<Exit> 
     let path = arguments.run.to_str().context("the path is not UTF-8")?;
     let mut recorded = replay::find(path, &store, program.stack.as_ref())?;
     let _checkouts = crate::compose::restore_checkouts(program, &mut recorded.plan)?;
+    let _build = super::fuzz::Today::of(program, &mut recorded.plan)?;
     recorded.plan = scenarios::planner::overridden(&recorded.plan, program.stack.as_ref(), &arguments.set)?;
     if let Some(until_ns) = arguments.until {
         return stand(program, &recorded.plan, until_ns);

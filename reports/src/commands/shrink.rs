@@ -34,7 +34,8 @@ pub(super) const WORK: u64 = 12_000_000;
 
 pub(crate) fn shrink(program: &Program, arguments: &ShrinkArgs) -> Result<Exit> {
     let begun = Instant::now();
-    let Begun { recorded, origin } = begin(program, arguments)?;
+    let Begun { mut recorded, origin } = begin(program, arguments)?;
+    let _build = super::fuzz::Today::of(program, &mut recorded.plan)?;
     let variant = VariantOf::plan(program, &recorded.plan, origin.as_deref());
     let limit = (arguments.time_limit < u64::MAX).then(|| Duration::from_nanos(arguments.time_limit));
     let options = ShrinkOptions {

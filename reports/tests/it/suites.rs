@@ -1,6 +1,10 @@
 //! `fuzz -- COMMAND` gives each test of a project a verdict, a cause and a command. The suites are model-made.
 #![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
 
+mod builds;
+mod results;
+mod runners;
+
 use crate::skip::skip;
 use serde_json::Value;
 use std::collections::BTreeMap;
@@ -9,6 +13,11 @@ use tempfile::TempDir;
 
 const SOURCES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files/suites");
 
+const PACKAGE: (&str, &str) =
+    ("Cargo.toml", "[package]\nname = \"shop\"\nedition = \"2024\"\nversion = \"1.0.0\"\n[workspace]\n");
+const MODULE: (&str, &str) = ("go.mod", "module shop\ngo 1.27\n");
+const POM: &str = include_str!("../files/suites/java/pom.xml");
+
 struct Project(TempDir);
 
 impl Project {
@@ -16,11 +25,28 @@ impl Project {
     fn of(name: &str, line: &str) -> Option<Self> {
         let project = Self(tempfile::tempdir().unwrap());
         project.expect(&format!("mkdir shop; cp -r '{SOURCES}/{name}/.' shop"), 0, &[]);
-        if project.shell(line).0 != 0 {
+        project.needing(line)
+    }
+
+    /// The same for a suite of these `files`.
+    fn with(files: &[(&str, &str)], line: &str) -> Option<Self> {
+        let project = Self(tempfile::tempdir().unwrap());
+        files.iter().for_each(|(name, text)| project.write(name, text));
+        project.needing(line)
+    }
+
+    fn needing(self, line: &str) -> Option<Self> {
+        if self.shell(line).0 != 0 {
             skip(format_args!("`{line}` fails"));
             return None;
         }
-        Some(project)
+        Some(self)
+    }
+
+    fn write(&self, name: &str, text: &str) {
+        let path = self.0.path().join("shop").join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, text).unwrap();
     }
 
     /// The exit code of `line`, and all that it prints.
@@ -82,10 +108,9 @@ fn unittest_has_a_verdict_and_a_junit_case_for_each_test() {
         "test_shop.py:11: AssertionError: None != 'short'",
         "FAILED test_shop.Shop.test_hang",
         "in   test_hang (test_shop.py:14)",
-        " UNNAMED_VARIABLE",
         "4 tests on 1 seed: 1 passed, 2 failed, 1 skipped",
     ];
-    project.expect(&format!("UNNAMED_VARIABLE=1 {fuzz}"), 1, &words);
+    project.expect(fuzz, 1, &words);
     project.expect(
         "cat tests.xml",
         0,

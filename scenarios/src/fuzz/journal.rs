@@ -358,6 +358,9 @@ pub(super) fn header(batch: &Batch, stack: &dyn Stack) -> Header {
     for target in &batch.targets {
         let mut scenario = target.scenario.clone();
         without_containers(&mut scenario.settings);
+        if batch.shard.of > 1 {
+            identity::without_shell(&mut scenario.settings, &mut scenario.secrets);
+        }
         let plan = planner::plan(&scenario, stack, target.variant.as_deref(), 0, &batch.overrides);
         let plan = plan.map(|plan| plan_file::write(&plan)).unwrap_or_default();
         hasher.update(identity::without_place(&format!("{plan}{scenario:?}")).as_bytes());

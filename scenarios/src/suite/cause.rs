@@ -128,7 +128,7 @@ impl<'a> Search<'a> {
                 only.clone_into(&mut stall.only);
             }
         }
-        self.bench.run(plan, None).ok().map(|trial| Arc::new(Trial { output: Vec::new(), ..trial }))
+        self.bench.run(plan).ok().map(|trial| Arc::new(Trial { output: Vec::new(), ..trial }))
     }
 
     fn trial(&mut self, picks: &[Pick]) -> Option<Arc<Trial>> {

@@ -11,7 +11,6 @@ use super::verdict::{BROKEN_SEEDS, Status, Test};
 use crate::error::ScenarioError;
 use crate::planner;
 use crate::scenario::Scenario;
-use crate::store::Store;
 use sim::suite::{Runner, SKIP_TESTS, SeedKind, Step, TESTS};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -44,7 +43,7 @@ pub struct Suite {
 
 /// How to fuzz suites.
 pub struct Options<'a> {
-    /// What makes the runs.
+    /// What makes the runs. Its store gets a failing run of each test.
     pub bench: Bench<'a>,
     /// The first seed.
     pub base: u64,
@@ -60,8 +59,6 @@ pub struct Options<'a> {
     pub fails_fast: bool,
     /// Whether each seed runs twice, for a comparison.
     pub twice: bool,
-    /// Gets a failing run of each test.
-    pub store: &'a Store,
     /// Hears of each run of a seed, with the index of its suite.
     pub ran: &'a (dyn Fn(usize, &Trial) + Sync),
 }
@@ -83,6 +80,8 @@ pub struct Examined {
     pub errors: BTreeMap<String, BTreeSet<u64>>,
     /// The seeds whose run had another history when it was repeated.
     pub not_deterministic: BTreeSet<u64>,
+    /// Why a failing run isn't stored.
+    pub unstored: Option<String>,
 }
 
 impl Examined {
@@ -157,18 +156,36 @@ fn each<T: Sync, R: Send + Sync>(items: &[T], jobs: usize, work: impl Fn(&T) -> 
     results.into_iter().filter_map(OnceLock::into_inner).collect()
 }
 
+/// One of the `files` that had another content in `trial`.
+fn changed<'a>(files: &BTreeMap<String, String>, trial: &'a Trial) -> Option<&'a String> {
+    let differs = |path: &String, digest: &String| files.get(path).is_some_and(|known| known != digest);
+    trial.files.iter().find(|(path, digest)| differs(path, digest)).map(|(path, _)| path)
+}
+
 struct Search<'a> {
     suites: &'a [Suite],
     options: &'a Options<'a>,
     begun: Instant,
     results: Vec<Examined>,
+    /// The digests of the files that the runs have used, by path.
+    files: BTreeMap<String, String>,
+    /// Whether no further run would belong to the same results.
+    is_spoilt: bool,
 }
 
 impl Search<'_> {
-    /// Whether this `share` of the time is used up, or a signal has come.
+    /// Whether this `share` of the time is used up, or the search is over for another reason.
     fn is_late(&self, share: f64) -> bool {
-        (self.options.bench.is_interrupted)()
+        self.is_spoilt
+            || (self.options.bench.is_interrupted)()
             || self.options.time_limit.is_some_and(|limit| self.begun.elapsed() >= limit.mul_f64(share))
+    }
+
+    /// Whether `trial` has another history when it runs again with the same files.
+    fn differs(&self, trial: &Trial) -> Result<bool, ScenarioError> {
+        let again = Bench { drafts: None, ..self.options.bench }.run(trial.plan.clone())?;
+        let has_ended = !again.digest.is_empty() && !trial.digest.is_empty();
+        Ok(has_ended && again.digest != trial.digest && changed(&trial.files, &again).is_none())
     }
 
     fn make(&self, job: &Job) -> Result<Made, ScenarioError> {
@@ -187,12 +204,12 @@ impl Search<'_> {
                 job.seed,
                 &overrides,
             )?;
-            let trial = bench.run(plan, None)?;
+            let trial = bench.run(plan)?;
             // Go before 1.20 can't leave tests out, and says so.
             if !made.trials.is_empty() && trial.tests.keys().all(String::is_empty) {
                 return Ok(made);
             }
-            made.is_repeatable &= !twice || bench.run(trial.plan.clone(), None)?.digest == trial.digest;
+            made.is_repeatable &= !twice || !self.differs(&trial)?;
             ran(job.suite, &trial);
             let fatal = Vec::from_iter(trial.fatal().filter(|name| !skipped.contains(name)).cloned());
             made.trials.push(Arc::new(trial));
@@ -209,13 +226,22 @@ impl Search<'_> {
         let mut ran = Vec::new();
         let all = each(jobs, self.options.jobs, |job| (!self.is_late(share)).then(|| self.make(job)));
         for (job, made) in jobs.iter().zip(all) {
-            match made {
-                None | Some(Err(ScenarioError::Interrupted)) => {}
-                Some(made) => {
-                    self.results[job.suite].add(made?);
-                    ran.push(job.suite);
-                }
-            }
+            let error = match made {
+                None | Some(Err(ScenarioError::Interrupted)) => continue,
+                Some(Err(error)) if self.results[job.suite].first.is_none() => return Err(error),
+                Some(Err(error)) => error.to_string(),
+                Some(Ok(made)) => match made.trials.iter().find_map(|trial| changed(&self.files, trial)) {
+                    Some(path) => format!("`{path}` has changed between two runs"),
+                    None => {
+                        self.files.extend(made.trials.iter().flat_map(|trial| trial.files.clone()));
+                        self.results[job.suite].add(made);
+                        ran.push(job.suite);
+                        continue;
+                    }
+                },
+            };
+            self.is_spoilt = true;
+            self.results[job.suite].errors.entry(error).or_default().insert(job.seed);
         }
         Ok(ran)
     }
@@ -276,23 +302,26 @@ impl Search<'_> {
         }
     }
 
-    /// Runs the new tests of `suite` on as many seeds again.
-    fn run_new(&mut self, suite: usize) -> Result<(), ScenarioError> {
-        let (Some(known), seeds) = (&self.suites[suite].known, self.options.seeds) else { return Ok(()) };
-        let tests = self.results[suite].tests.iter_mut();
-        let new = Vec::from_iter(tests.filter(|(name, test)| {
+    /// The tests of `suite` that have passed, and that it didn't have last time. None if they are too many.
+    fn new_tests(&self, suite: usize) -> Vec<String> {
+        let Some(known) = &self.suites[suite].known else { return Vec::new() };
+        let new = self.results[suite].tests.iter().filter(|(name, test)| {
             !name.is_empty() && test.status() == Status::Passed && !known.contains(*name)
-        }));
-        if (1..=NEW_MAX).contains(&new.len()) {
-            let mut names = Vec::new();
-            for (name, test) in new {
-                test.is_new = true;
-                names.push(name.clone());
-            }
-            let rounds = seeds..seeds.saturating_add(seeds.min(FURTHER_MAX));
-            self.run(&Vec::from_iter(rounds.map(|round| self.job(suite, round, Some(names.clone())))), 0.8)?;
+        });
+        Some(Vec::from_iter(new.map(|(name, _)| name.clone())))
+            .filter(|new| new.len() <= NEW_MAX)
+            .unwrap_or_default()
+    }
+
+    /// Runs the new tests `names` of `suite` on as many seeds again.
+    fn run_new(&mut self, suite: usize, names: &[String]) -> Result<(), ScenarioError> {
+        for name in names {
+            self.results[suite].tests.entry(name.clone()).and_modify(|test| test.is_new = true);
         }
-        Ok(())
+        let seeds = self.options.seeds;
+        let rounds = (seeds..seeds.saturating_add(seeds.min(FURTHER_MAX))).filter(|_| !names.is_empty());
+        self.run(&Vec::from_iter(rounds.map(|round| self.job(suite, round, Some(names.to_vec())))), 0.8)
+            .map(drop)
     }
 
     /// Runs the test `name`, which has failed, alone.
@@ -329,60 +358,81 @@ impl Search<'_> {
         self.results.iter().enumerate().flat_map(of).collect()
     }
 
-    /// Finds the cause of each failure if `explains`, and stores its smallest run.
-    fn conclude(&mut self, explains: bool) -> Result<(), ScenarioError> {
-        let (Options { bench, store, time_limit, jobs, .. }, failed) = (self.options, self.failed());
-        let conclude = |(suite, name): &(usize, String)| {
-            let test = &self.results[*suite].tests[name];
-            let until = time_limit
-                .map(|limit| self.begun + limit)
-                .into_iter()
-                .chain([Instant::now() + CAUSE_TIME])
-                .min()?;
-            let cause = (explains && !test.always_fails())
-                .then(|| Cause::mildest(*bench, |kind| test.failure_with(kind), name, until))
-                .flatten();
-            let smallest = cause.as_ref().map(|cause| &cause.smallest).or(test.failure())?.clone();
-            Some((cause, bench.run(smallest.plan.clone(), Some(store)), smallest))
+    /// Finds the cause of each test that doesn't always fail.
+    fn explain(&mut self) {
+        let (Options { bench, time_limit, jobs, .. }, failed) = (self.options, self.failed());
+        let explain = |(suite, name): &(usize, String)| {
+            let test = Some(&self.results[*suite].tests[name])
+                .filter(|test| !test.always_fails() && !self.is_late(1.0))?;
+            let end = time_limit.map(|limit| self.begun + limit);
+            let until = end.into_iter().chain([Instant::now() + CAUSE_TIME]).min()?;
+            let cause = Cause::mildest(*bench, |kind| test.failure_with(kind), name, until)?;
+            changed(&self.files, &cause.smallest).is_none().then_some(cause)
         };
-        for ((suite, name), concluded) in failed.iter().zip(each(&failed, *jobs, conclude)) {
-            let examined = &mut self.results[*suite];
-            let (Some((cause, again, smallest)), Some(test)) = (concluded, examined.tests.get_mut(name))
-            else {
-                continue;
-            };
-            test.cause = cause;
-            match again {
-                Err(ScenarioError::Interrupted) => {}
-                again => {
-                    let again = again?;
-                    let differs = again.digest != smallest.digest
-                        && ![&again.digest, &smallest.digest].contains(&&String::new());
-                    examined.not_deterministic.extend(differs.then_some(smallest.plan.seed));
-                    test.stored = again.stored;
-                }
+        for ((suite, name), cause) in failed.iter().zip(each(&failed, *jobs, explain)) {
+            self.results[*suite].tests.entry(name.clone()).and_modify(|test| test.cause = cause);
+        }
+    }
+
+    /// Repeats each run that shows a failure once, however many tests it fails.
+    fn confirm(&mut self) {
+        let mut shown: Vec<(usize, Arc<Trial>)> = Vec::new();
+        for (suite, name) in self.failed() {
+            let trial = self.results[suite].tests[&name].smallest();
+            let new = trial.filter(|trial| !shown.iter().any(|(_, known)| Arc::ptr_eq(known, trial)));
+            shown.extend(new.map(|trial| (suite, trial.clone())));
+        }
+        let differs =
+            |(_, trial): &(usize, Arc<Trial>)| !self.is_late(1.0) && self.differs(trial).unwrap_or(false);
+        for ((suite, trial), differs) in shown.iter().zip(each(&shown, self.options.jobs, differs)) {
+            self.results[*suite].not_deterministic.extend(differs.then_some(trial.plan.seed));
+        }
+    }
+
+    /// Stores the smallest run of each failure.
+    fn store(&mut self) {
+        let Some(drafts) = self.options.bench.drafts else { return };
+        for (suite, name) in self.failed() {
+            let Examined { tests, unstored, .. } = &mut self.results[suite];
+            let Some(test) = tests.get_mut(&name) else { continue };
+            match test.smallest().and_then(|trial| trial.draft.as_ref()) {
+                Some(Ok((run, _))) => match drafts.keep(run) {
+                    Ok(run) => test.stored = Some(run),
+                    Err(error) => *unstored = Some(error.to_string()),
+                },
+                Some(Err(why)) => *unstored = Some(why.clone()),
+                None => {}
             }
         }
-        Ok(())
     }
 }
 
-/// Fuzzes `suites`, and returns the results of each. A single seed is a replay, and is followed by no other run.
+/// Fuzzes `suites`, and returns the results of each. If further runs follow the seeds of all tests, `so_far` first gets the
+/// results of those seeds. A single seed is a replay, and is followed by no other run.
 ///
 /// # Errors
-/// If a suite can't run, or the store can't be written.
-pub fn examine(suites: &[Suite], options: &Options<'_>) -> Result<Vec<Examined>, ScenarioError> {
+/// If a suite can't run.
+pub fn examine(
+    suites: &[Suite],
+    options: &Options<'_>,
+    so_far: impl FnOnce(&[Examined]),
+) -> Result<Vec<Examined>, ScenarioError> {
     let results = suites.iter().map(|_| Examined::default()).collect();
-    let mut search = Search { suites, options, begun: Instant::now(), results };
+    let mut search =
+        Search { suites, options, begun: Instant::now(), results, files: BTreeMap::new(), is_spoilt: false };
     search.run_all()?;
     search.drop_parents();
-    if options.seeds > 1 {
-        if search.results.iter().all(|examined| examined.left == 0) {
-            (0..suites.len()).try_for_each(|suite| search.run_new(suite))?;
-        }
+    let is_whole = search.results.iter().all(|examined| examined.left == 0);
+    let new = Vec::from_iter((0..suites.len()).filter(|_| is_whole).map(|suite| search.new_tests(suite)));
+    let has_more = new.iter().any(|names| !names.is_empty()) || !search.failed().is_empty();
+    if options.seeds > 1 && has_more && !search.is_late(1.0) {
+        so_far(&search.results);
+        new.iter().enumerate().try_for_each(|(suite, names)| search.run_new(suite, names))?;
         search.failed().iter().try_for_each(|(suite, name)| search.run_suspect(*suite, name))?;
         search.drop_parents();
+        search.explain();
+        search.confirm();
     }
-    search.conclude(options.seeds > 1)?;
+    search.store();
     Ok(search.results)
 }

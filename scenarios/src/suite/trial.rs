@@ -1,8 +1,9 @@
 //! One run of a suite, and what its history says of each test.
 
+use super::drafts::{Draft, Drafts};
 use crate::error::ScenarioError;
 use crate::sandbox::{self, Budget, Ending, Sandbox};
-use crate::store::{Store, StoredRun};
+use crate::store::{self, Store, StoredRun};
 use sim::fault::Inject;
 use sim::fault::stalls::{Frame, Pick};
 use sim::history::{Event, Fact, Observer};
@@ -169,11 +170,60 @@ pub struct Trial {
     pub error: Option<String>,
     /// Whether the program ended well without running a test. `error` then says why.
     pub is_empty: bool,
-    /// Where it is stored.
-    pub stored: Option<StoredRun>,
+    /// The digests of the host's files that it has used, by path.
+    pub(super) files: BTreeMap<String, String>,
+    /// Where it is written, if a test has failed and it has ended. An error says why it isn't.
+    pub(super) draft: Option<Result<(StoredRun, Draft), String>>,
 }
 
 impl Trial {
+    fn of(plan: Plan, ending: Ending, mut seen: Seen) -> Self {
+        let (digest, error) = match ending {
+            Ending::Ended(report) => {
+                let error = report.nothing_served.clone().filter(|_| report.is_error);
+                let is_own = |shape: &str| !shape.starts_with("test ");
+                let own = report.broken().into_iter().find(|broken| is_own(&broken.shape));
+                let is_one_test =
+                    Runner::of(&plan.settings, ROLE) == Some(Runner::ExitCode) && error.is_none();
+                let step = if own.is_some() { Step::Fail } else { Step::Pass };
+                if (own.is_some() && !seen.tests.values().any(|end| end.step.is_failure())) || is_one_test {
+                    let (detail, lines) =
+                        (own.map(|broken| broken.message).unwrap_or_default(), 0..seen.output.len());
+                    let end = TestEnd {
+                        step,
+                        detail,
+                        waiters: Vec::new(),
+                        is_outside: true,
+                        span_ns: 0..seen.ended_ns,
+                        lines,
+                    };
+                    seen.tests.entry(String::new()).or_insert(end);
+                }
+                (report.digest, error)
+            }
+            Ending::CutOff(cut) => {
+                let running = seen.begun.keys().rfind(|name| !seen.tests.contains_key(*name));
+                let during = running.map_or(String::new(), |name| format!(", during `{name}`"));
+                (String::new(), Some(format!("{cut}{during}")))
+            }
+            Ending::Bug(message) => panic!("{message}"),
+        };
+        let Seen { tests, held, output, ended_ns, is_complete, .. } = seen;
+        let is_empty = is_complete && !tests.values().any(|end| end.step.has_run());
+        Self {
+            plan,
+            digest,
+            tests,
+            held,
+            output,
+            ended_ns,
+            error,
+            is_empty,
+            files: BTreeMap::new(),
+            draft: None,
+        }
+    }
+
     /// What it did to the tests.
     pub fn kind(&self) -> SeedKind {
         let stall = self.plan.faults.iter().find_map(|fault| match &fault.inject {
@@ -220,18 +270,36 @@ pub struct Bench<'a> {
     pub budget: Budget,
     /// Whether a signal has come, which gives up the current runs.
     pub is_interrupted: &'a (dyn Fn() -> bool + Sync),
+    /// What keeps the runs in which a test fails.
+    pub drafts: Option<&'a Drafts>,
 }
 
 impl Bench<'_> {
-    /// Runs `plan`, and keeps that run in `store`.
+    /// Runs `plan`.
     ///
     /// # Errors
     /// If it can't run, or was interrupted.
     ///
     /// # Panics
     /// If there is a bug in hogwash.
-    pub fn run(&self, plan: Plan, store: Option<&Store>) -> Result<Trial, ScenarioError> {
-        let how = Sandbox { budget: self.budget, store: store.cloned(), ..Sandbox::default() };
+    pub fn run(&self, plan: Plan) -> Result<Trial, ScenarioError> {
+        let draft = self.drafts.map(|drafts| drafts.begin(&plan));
+        let store = draft.iter().flatten().next().map(Draft::store);
+        let (ending, seen) = self.watch(&plan, store)?;
+        let Ending::Ended(report) = &ending else { return Ok(Trial::of(plan, ending, seen)) };
+        let (files, stored) = (store::digests(&report.coverage.files), report.stored.clone());
+        let stored = stored.ok_or_else(|| report.unstored.clone().unwrap_or_default());
+        let trial = Trial::of(plan, ending, seen);
+        let draft = draft.filter(|_| trial.tests.values().any(|end| end.step.is_failure()));
+        let draft = draft.map(|draft| draft.and_then(|draft| Ok((stored?, draft))));
+        Ok(Trial { files, draft, ..trial })
+    }
+
+    fn watch(&self, plan: &Plan, store: Option<Store>) -> Result<(Ending, Seen), ScenarioError> {
+        if (self.is_interrupted)() {
+            return Err(ScenarioError::Interrupted);
+        }
+        let how = Sandbox { budget: self.budget, store, ..Sandbox::default() };
         let node = plan
             .nodes
             .iter()
@@ -242,7 +310,7 @@ impl Bench<'_> {
             let watcher = Watcher(Arc::default(), node.clone());
             Ok((
                 sandbox::run_until(
-                    &plan,
+                    plan,
                     self.stack,
                     &how,
                     vec![Box::new(watcher.clone())],
@@ -255,39 +323,7 @@ impl Bench<'_> {
         if (self.is_interrupted)() {
             return Err(ScenarioError::Interrupted);
         }
-        let mut seen = std::mem::take(&mut *watcher.0.lock().unwrap_or_else(PoisonError::into_inner));
-        let (digest, error, stored) = match ending {
-            Ending::Ended(report) => {
-                let error = report.nothing_served.clone().filter(|_| report.is_error);
-                let is_own = |shape: &str| !shape.starts_with("test ");
-                let own = report.broken().into_iter().find(|broken| is_own(&broken.shape));
-                let is_one_test =
-                    Runner::of(&plan.settings, ROLE) == Some(Runner::ExitCode) && error.is_none();
-                let step = if own.is_some() { Step::Fail } else { Step::Pass };
-                if (own.is_some() && !seen.tests.values().any(|end| end.step.is_failure())) || is_one_test {
-                    let (detail, lines) =
-                        (own.map(|broken| broken.message).unwrap_or_default(), 0..seen.output.len());
-                    let end = TestEnd {
-                        step,
-                        detail,
-                        waiters: Vec::new(),
-                        is_outside: true,
-                        span_ns: 0..seen.ended_ns,
-                        lines,
-                    };
-                    seen.tests.entry(String::new()).or_insert(end);
-                }
-                (report.digest, error, report.stored)
-            }
-            Ending::CutOff(cut) => {
-                let running = seen.begun.keys().rfind(|name| !seen.tests.contains_key(*name));
-                let during = running.map_or(String::new(), |name| format!(", during `{name}`"));
-                (String::new(), Some(format!("{cut}{during}")), None)
-            }
-            Ending::Bug(message) => panic!("{message}"),
-        };
-        let Seen { tests, held, output, ended_ns, is_complete, .. } = seen;
-        let is_empty = is_complete && !tests.values().any(|end| end.step.has_run());
-        Ok(Trial { plan, digest, tests, held, output, ended_ns, error, is_empty, stored })
+        let seen = std::mem::take(&mut *watcher.0.lock().unwrap_or_else(PoisonError::into_inner));
+        Ok((ending, seen))
     }
 }

@@ -138,6 +138,11 @@ impl Test {
         [true, false].into_iter().find_map(|is_alone| self.failures.get(&(is_alone, kind)))
     }
 
+    /// The failing run to store: the one with only the stalls that its cause needs, if that is known.
+    pub(super) fn smallest(&self) -> Option<&Arc<Trial>> {
+        self.cause.as_ref().map(|cause| &cause.smallest).or_else(|| self.failure())
+    }
+
     /// The failing run to show: one in which it ran alone, if there is any, and then the one whose cause is known, or the mildest.
     pub fn failure(&self) -> Option<&Arc<Trial>> {
         let is_explained = |trial| self.cause.as_ref().is_some_and(|cause| Arc::ptr_eq(&cause.seen, trial));

@@ -96,6 +96,11 @@ pub(crate) mod suites {
     pub fn signal_handlers(_: i32) {}
 
     /// None.
+    pub fn author() -> Option<crate::suites::Author> {
+        None
+    }
+
+    /// None.
     pub fn printer() -> Vec<Frame> {
         Vec::new()
     }

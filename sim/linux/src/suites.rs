@@ -1,13 +1,22 @@
 //! What the runner of a suite needs of its program's machine. All of it works on the current node.
 
 pub use crate::machine::suites::{
-    begin_test, busy_time, goroutines, hold_printer, printer, signal_handlers, waiters,
+    author, begin_test, busy_time, goroutines, hold_printer, printer, signal_handlers, waiters,
 };
 
 use sim::fault::stalls::Frame;
 
 /// The moment of a stall that is a pause of the whole program.
 pub const PAUSED: &str = "together with all other threads";
+
+/// The thread that prints a line. Its numbers are only good for comparisons.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Author {
+    /// Its process.
+    pub process: i32,
+    /// Tells it from the other threads.
+    pub thread: usize,
+}
 
 /// A thread or goroutine that waits.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -74,6 +74,13 @@ fn take_flag(words: &mut Vec<String>, names: &[&str]) -> Option<String> {
     value
 }
 
+/// The command `words`, with `flags` before its other arguments.
+fn with_flags(mut words: Vec<String>, flags: Vec<String>) -> Vec<String> {
+    let at = words.len().min(1);
+    words.splice(at..at, flags);
+    words
+}
+
 impl Suite {
     pub(crate) fn of(deployment: &Deployment, role: &str) -> Option<Self> {
         let get = |key| deployment.program(role, key).unwrap_or_default();
@@ -107,13 +114,11 @@ impl Suite {
     pub(crate) fn command(&self, mut words: Vec<String>) -> Vec<String> {
         let flags = match self.runner {
             Runner::Go => go::flags(self, &mut words),
-            Runner::Libtest => libtest::flags(self, &mut words),
+            Runner::Libtest => return libtest::command(self, words),
             Runner::Node => node::flags(self, &mut words),
             _ => Vec::new(),
         };
-        let at = words.len().min(1);
-        words.splice(at..at, flags);
-        words
+        with_flags(words, flags)
     }
 
     /// Gives `program` the hook of its runner.
@@ -123,7 +128,7 @@ impl Suite {
             let value = program.environment.entry(name.to_owned()).or_default();
             value.extend([if value.is_empty() { "" } else { separator }, ours]);
         };
-        if matches!(self.runner, Runner::Pytest | Runner::Unittest | Runner::Facts) {
+        if matches!(self.runner, Runner::Pytest | Runner::Unittest | Runner::Node | Runner::Facts) {
             add("HOGWASH_TESTS", "\n", &self.only.join("\n"));
             add("HOGWASH_SKIP_TESTS", "\n", &self.skipped.join("\n"));
         }
@@ -131,9 +136,11 @@ impl Suite {
             // Its format for machines is unstable.
             Runner::Libtest => _ = program.environment.insert("RUSTC_BOOTSTRAP".to_owned(), "1".to_owned()),
             Runner::Node => {
-                program
-                    .texts
-                    .insert(format!("{HOOKS}/reporter.mjs"), include_str!("suites/reporter.mjs").to_owned());
+                let hooks = [
+                    ("reporter.mjs", include_str!("suites/reporter.mjs")),
+                    ("skip.cjs", include_str!("suites/skip.cjs")),
+                ];
+                program.texts.extend(hooks.map(|(name, text)| (format!("{HOOKS}/{name}"), text.to_owned())));
             }
             Runner::Pytest | Runner::Unittest => {
                 add("PYTHONPATH", ":", HOOKS);

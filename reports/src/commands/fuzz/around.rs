@@ -1,5 +1,6 @@
 //! `hogwash fuzz --around`: searches around failures, and says whether a change has fixed them.
 
+use super::Today;
 use crate::batch::progress::Steps;
 use crate::batch::selection;
 use crate::cli::FuzzArgs;
@@ -9,7 +10,7 @@ use crate::program::Program;
 use crate::run::conclusion::{lines_of, listed};
 use crate::run::reproduce::quoted;
 use crate::run::words::{brief, law_in_words};
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use review::models::intervals::clopper_pearson;
 use scenarios::describe;
 use scenarios::fuzz::around::{Around, Conclusion, Example, RUNS_LEAST, Rate, Search};
@@ -23,7 +24,13 @@ use std::time::Duration;
 pub(super) fn around(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     let (store, names) = (program.store(), selection::plans(&arguments.scenarios)?);
     let find = |name: &String| replay::find(name, &store, program.stack.as_ref());
-    let plans = names.iter().map(find).collect::<Result<Vec<_>, _>>()?;
+    let mut plans = names.iter().map(find).collect::<Result<Vec<_>, _>>()?;
+    let builds = Today::of_all(program, plans.iter_mut().map(|recorded| &mut recorded.plan))?;
+    // A failure that needs such a variable would look fixed.
+    ensure!(
+        builds.iter().all(|build| build.lacking.is_empty()),
+        "a search needs the variables of its run: set them, or `replay` the run without them, and search around that one"
+    );
     let of_commit = arguments.seed_from_commit.as_deref().map(fuzz::seed_of_commit);
     let (stop, steps) = (interrupt::flag("current runs will be finished")?, Steps::new(program.common.quiet));
     let search = Search {

@@ -1,27 +1,33 @@
 //! `hogwash fuzz -- COMMAND`: builds a project's tests on the host, runs them in the simulation, and gives each a verdict.
+#![expect(clippy::disallowed_types, reason = "the search for causes has a time limit")]
 
 mod build;
+mod capture;
 mod cause;
+mod doctests;
 mod hosted;
+mod kept;
 mod maven;
 mod project;
 mod results;
+mod today;
 mod unit;
 
 pub(crate) use hosted::move_store;
 pub(super) use project::portable;
+pub(crate) use today::Today;
 
 use crate::batch::progress::Steps;
 use crate::cli::FuzzArgs;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::program::Program;
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use hosted::Host;
 use project::Project;
 use results::Results;
 use scenarios::scenario::Scenario;
-use scenarios::suite::{self, Bench, Cause, Examined, Options, Suite, Trial};
+use scenarios::suite::{self, Bench, Cause, Drafts, Examined, Options, Suite, Trial};
 use scenarios::{fuzz, planner};
 use serde_json::json;
 use sim::suite::Runner;
@@ -29,8 +35,8 @@ use sim::text::{counted, harmless};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
-use unit::Unit;
+use std::time::{Duration, Instant};
+use unit::{ScenarioFile, Unit};
 
 /// The most failures of a program without a known runner whose cause is looked for, and the time for all.
 const CAUSES_MAX: usize = 3;
@@ -42,21 +48,31 @@ pub(super) struct Suites<'a> {
     arguments: &'a FuzzArgs,
     project: Project,
     units: Vec<Unit>,
-    /// The file with the scenario of each.
+    /// The scenario of each, and its file.
+    scenarios: Vec<Scenario>,
     files: Vec<PathBuf>,
+    /// When the build has ended.
+    begun: Instant,
     /// The build tool that has started hogwash in place of a test binary.
     host: Option<Host>,
 }
 
+/// The folder for what has to be built or kept. Most commands get their verdicts even if it can't be made.
+fn built(program: &Program) -> PathBuf {
+    let folder = program.store().folder().join(".tests");
+    let made = std::fs::create_dir_all(&folder).and_then(|()| folder.canonicalize());
+    made.or_else(|_| std::path::absolute(&folder)).unwrap_or(folder)
+}
+
 /// The programs that `command` runs as tests. `built` gets what has to be built or kept.
-fn units(command: &[String], built: &Path, note: &dyn Fn(&str)) -> Result<Vec<Unit>> {
+fn units(command: &[String], built: &Path) -> Result<Vec<Unit>> {
     let name = command[0].rsplit('/').next().unwrap_or_default();
     let verb = command.iter().position(|word| word == "test" || word == "surefire:test");
     let is_first_verb =
         |verb: usize| command[1..verb].iter().all(|word| word.starts_with(['+', '-'])) || command[1] == "-C";
     let mut units = match (name, verb) {
         ("go", Some(verb)) if is_first_verb(verb) => build::go(command, verb, built)?,
-        ("cargo", Some(verb)) if is_first_verb(verb) => build::cargo(command, verb, note)?,
+        ("cargo", Some(verb)) if is_first_verb(verb) => build::cargo(command, verb, built)?,
         ("mvn" | "mvnw", Some(_)) => maven::units(command, built)?,
         _ => {
             ensure!(
@@ -86,15 +102,12 @@ impl<'a> Suites<'a> {
                 eprintln!("note: {}", harmless(text));
             }
         };
-        let (command, built) = (&arguments.program, program.store().folder().join(".tests"));
-        let built = std::fs::create_dir_all(&built)
-            .and_then(|()| built.canonicalize())
-            .with_context(|| format!("cannot write `{}`", built.display()))?;
+        let (command, built) = (&arguments.program, built(program));
         program.store().sweep();
         let (project, host) = (Project::around(&portable(command))?, Host::of(command));
         let units = match host {
             Some(host) => vec![host.unit(command, &built)?],
-            None => units(command, &built, &note)?,
+            None => units(command, &built)?,
         };
         if host.is_none() && units.iter().any(|unit| !unit.results.is_empty()) {
             note("no profile is written; for that, use hogwash as `go test -exec` or as Cargo's runner");
@@ -110,8 +123,25 @@ impl<'a> Suites<'a> {
                 unit.label
             ));
         }
-        let files = units.iter().map(|unit| unit.write_scenario(&project, &built)).collect::<Result<_>>()?;
-        Ok(Self { program, arguments, project, units, files, host })
+        let (mut scenarios, mut files) = (Vec::new(), Vec::new());
+        for unit in &units {
+            let file = unit.scenario(&project, &built);
+            let scenario = file.parse(unit, program.stack.as_ref())?;
+            if unit.is_built() {
+                today::remember(&project, unit, &scenario, if host.is_some() { &[] } else { command });
+            }
+            scenarios.push(scenario);
+            files.push(file);
+        }
+        let paths = files.iter().map(|file| file.path.clone()).collect();
+        let suites =
+            Self { program, arguments, project, units, scenarios, files: paths, begun: Instant::now(), host };
+        // Only a batch reads them.
+        files
+            .iter()
+            .try_for_each(ScenarioFile::write)
+            .or_else(|error| if suites.has_verdicts() { Ok(()) } else { Err(error) })?;
+        Ok(suites)
     }
 
     /// The files of their scenarios.
@@ -131,12 +161,8 @@ impl<'a> Suites<'a> {
             stack: &self.program.stack,
             budget: self.program.budget(),
             is_interrupted: &interrupt::has_come,
+            drafts: None,
         }
-    }
-
-    fn scenario(&self, index: usize) -> Result<Scenario> {
-        let file = &self.files[index];
-        Ok(Scenario::parse(&std::fs::read(file)?, &file.display().to_string(), self.program.stack.as_ref())?)
     }
 
     /// The tests among `names` that are meant for the unit `index`. With several units, a name may begin with a label and a colon.
@@ -157,21 +183,19 @@ impl<'a> Suites<'a> {
     }
 
     /// The suite of the unit `index`, unless the chosen tests are those of others.
-    fn suite(&self, index: usize) -> Result<Option<(usize, Suite)>> {
+    fn suite(&self, index: usize) -> Option<(usize, Suite)> {
         let (mut only, skipped) =
             (self.own(index, &self.arguments.test), self.own(index, &self.arguments.skip));
         if only.is_empty() && !self.arguments.test.is_empty() {
-            return Ok(None);
+            return None;
         } else if only.iter().any(String::is_empty) {
             only.clear();
         }
         let known = std::fs::read(self.files[index].with_extension("known"))
             .ok()
             .and_then(|text| serde_json::from_slice(&text).ok());
-        Ok(Some((
-            index,
-            Suite { scenario: self.scenario(index)?, runner: self.units[index].runner, only, skipped, known },
-        )))
+        let (scenario, runner) = (self.scenarios[index].clone(), self.units[index].runner);
+        Some((index, Suite { scenario, runner, only, skipped, known }))
     }
 
     /// Notes which tests the unit `index` has, so that the next call knows the new ones.
@@ -189,8 +213,8 @@ impl<'a> Suites<'a> {
         if let Some(exit) = hosted::list(&arguments.program, &self.units) {
             return exit;
         }
-        let chosen = (0..self.units.len()).filter_map(|index| self.suite(index).transpose());
-        let (indexes, suites): (Vec<usize>, Vec<Suite>) = chosen.collect::<Result<_>>()?;
+        let chosen = (0..self.units.len()).filter_map(|index| self.suite(index));
+        let (indexes, suites): (Vec<usize>, Vec<Suite>) = chosen.collect();
         interrupt::flag("the results so far follow")?;
         let steps = Steps::new(program.common.quiet || self.host.is_some() || arguments.seeds == 1);
         let ran = |suite: usize, trial: &Trial| {
@@ -212,8 +236,9 @@ impl<'a> Suites<'a> {
             .map(fuzz::seed_of_commit)
             .transpose()
             .map_err(anyhow::Error::msg)?;
+        let drafts = Drafts::new(program.store());
         let options = Options {
-            bench: self.bench(),
+            bench: Bench { drafts: Some(&drafts), ..self.bench() },
             base: of_commit.unwrap_or(arguments.base),
             seeds: arguments.seeds,
             overrides: &arguments.overrides(),
@@ -221,33 +246,37 @@ impl<'a> Suites<'a> {
             time_limit: arguments.time_limit.map(Duration::from_nanos),
             fails_fast: arguments.fail_fast,
             twice: arguments.check_determinism,
-            store: &program.store(),
             ran: &ran,
         };
-        let all = suite::examine(&suites, &options);
+        let all = suite::examine(&suites, &options, |so_far| {
+            steps.clear();
+            Results::new(self, &indexes, so_far).report_so_far();
+        });
         steps.clear();
-        let all = Vec::from_iter(indexes.into_iter().zip(all?));
-        for ((index, examined), suite) in all.iter().zip(&suites) {
+        let all = all?;
+        for ((index, examined), suite) in indexes.iter().zip(&all).zip(&suites) {
             self.remember(*index, suite, examined);
         }
-        Results::new(self, &all).report()
+        Results::new(self, &indexes, &all).report()
     }
 
     /// Says which kind of flake the failures of a batch are.
-    #[expect(clippy::disallowed_types, reason = "the search has a time limit")]
     pub(super) fn explain(&self, summary: &fuzz::Summary) -> Result<()> {
         let is_flaky = summary.held + summary.without_fault > 0 && !summary.timed_out && !summary.interrupted;
-        let until = std::time::Instant::now() + CAUSES_TIME;
+        let limit = self.arguments.time_limit.map(|limit_ns| self.begun + Duration::from_nanos(limit_ns));
+        let until = limit.into_iter().fold(Instant::now() + CAUSES_TIME, Instant::min);
         let failures = summary.failures.iter().filter(|failure| !failure.is_error && self.units.len() == 1);
-        for seed in failures.map(|failure| failure.first.seed).take(CAUSES_MAX) {
+        for seed in
+            failures.map(|failure| failure.first.seed).take(CAUSES_MAX).take_while(|_| Instant::now() < until)
+        {
             let plan = planner::plan(
-                &self.scenario(0)?,
+                &self.scenarios[0],
                 self.program.stack.as_ref(),
                 None,
                 seed,
                 &self.arguments.overrides(),
             )?;
-            let Ok(trial) = self.bench().run(plan, None).map(Arc::new) else { continue };
+            let Ok(trial) = self.bench().run(plan).map(Arc::new) else { continue };
             let Some((name, end)) = trial.tests.iter().find(|(_, end)| end.step.is_failure()) else {
                 continue;
             };
@@ -263,9 +292,6 @@ impl<'a> Suites<'a> {
             } else if !lines.is_empty() {
                 println!("{}", harmless(&format!("seed {seed}:\n     {}", lines.join("\n     "))));
             }
-        }
-        if !is_flaky && summary.violated > 0 && !self.program.json() && !self.project.withheld.is_empty() {
-            println!("{}", results::withheld(&self.project).trim_start());
         }
         Ok(())
     }

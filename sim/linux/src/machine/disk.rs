@@ -334,7 +334,7 @@ impl Disk {
             }
             above = parent(above);
         }
-        false
+        self.lower.checkouts.is_cached(path)
     }
 
     /// Whether a directory of the disk also shows what the machine has there.

@@ -8,7 +8,7 @@ use super::process::signals::bit;
 use super::process::thread::Thread;
 use super::stacks::go::{Goroutine, Tables};
 use crate::inspect::Wait;
-use crate::suites::Waiter;
+use crate::suites::{Author, Waiter};
 use sim::fault::stalls::Frame;
 use std::rc::Rc;
 use std::time::Duration;
@@ -62,12 +62,22 @@ pub fn hold_printer(time: Duration, then: Box<dyn FnOnce()>) {
     }
 }
 
+/// The process that runs just now, and the slot of its thread.
+fn running(host: &Host) -> Option<(Rc<Process>, usize)> {
+    let slot = host.shared.with(|page| page.running as usize);
+    Some((processes(host).into_iter().find(|process| process.threads.borrow().contains_key(&slot))?, slot))
+}
+
+/// Who prints a line just now.
+pub fn author() -> Option<Author> {
+    let (process, thread) = running_host().and_then(|host| running(&host))?;
+    Some(Author { process: process.pid.get(), thread })
+}
+
 /// The calls of the goroutine that prints a line just now, if its program is written in Go.
 pub fn printer() -> Vec<Frame> {
     let frames = |host: Rc<Host>| {
-        let slot = host.shared.with(|page| page.running as usize);
-        let process =
-            processes(&host).into_iter().find(|process| process.threads.borrow().contains_key(&slot))?;
+        let (process, slot) = running(&host)?;
         let (pid, caller) = (process.pid.get(), host.shared.slot(slot, |slot| slot.caller));
         Some(Tables::cached(pid)?.frames(pid, caller.map(|word| word as usize)))
     };

@@ -2,6 +2,7 @@
 
 use super::progress::{LINES_MAX, Report};
 use super::{Suite, exactly, take_flag};
+use linux::suites::Author;
 use sim::fault::stalls::Frame;
 use sim::suite::Step;
 use std::collections::BTreeMap;
@@ -70,6 +71,8 @@ struct Log {
 #[derive(Default)]
 pub(super) struct Reader {
     is_framed: bool,
+    /// The process that runs the tests, until its last line. A test may start another test binary.
+    process: Option<i32>,
     /// The test whose log follows.
     current: String,
     logs: BTreeMap<String, Log>,
@@ -80,6 +83,8 @@ pub(super) struct Reader {
     /// The runtime's last words, and whether a test has been blamed for them.
     fatal: Vec<String>,
     has_blamed: bool,
+    /// Why the runtime gives up, if those words mean a hang.
+    hang: Option<String>,
     /// The last report of the race detector, and whether it goes on.
     race: Vec<String>,
     is_in_race: bool,
@@ -105,19 +110,37 @@ fn accesses(report: &[String]) -> String {
 
 impl Reader {
     /// `is_assertion` tells whether a failure is being printed.
-    pub(super) fn read(&mut self, line: &str, is_assertion: &dyn Fn() -> bool) -> Vec<Report> {
+    pub(super) fn read(
+        &mut self,
+        line: &str,
+        author: Option<Author>,
+        is_assertion: &dyn Fn() -> bool,
+    ) -> Vec<Report> {
+        let process = author.map(|author| author.process);
+        if self.process.zip(process).is_some_and(|(own, process)| own != process) {
+            return Vec::new();
+        }
         let own = line.split_once(MARKER).map(|(_, own)| own);
         self.is_framed |= own.is_some();
         if let Some(reports) =
             own.or((!self.is_framed).then_some(line)).and_then(|own| self.read_own(own.trim()))
         {
+            self.process = process.filter(|_| !reports.contains(&Report::Done));
             return reports;
         }
         let (is_error, plain) = (line.starts_with(ERROR_BEGIN), without_markers(line));
         let line = plain.as_str();
-        if HANGS.iter().any(|start| line.starts_with(start)) {
-            return vec![Report::Hang(line.split_once(": ").unwrap_or_default().1.to_owned())];
-        } else if !self.fatal.is_empty() || FATAL.iter().any(|start| line.starts_with(start)) {
+        if is_error {
+            self.go_on();
+        }
+        if FATAL.iter().any(|start| line.starts_with(start)) {
+            self.hang = HANGS
+                .iter()
+                .any(|start| line.starts_with(start))
+                .then(|| line.split_once(": ").unwrap_or_default().1.to_owned());
+            push(&mut self.fatal, line);
+            return Vec::from_iter(self.hang.is_some().then_some(Report::MayHang));
+        } else if !self.fatal.is_empty() {
             push(&mut self.fatal, line);
         } else if line == RACE {
             (self.race, self.is_in_race) = (Vec::new(), true);
@@ -139,9 +162,15 @@ impl Reader {
         Vec::new()
     }
 
+    /// The program goes on, so a test has printed what looked like its last words.
+    fn go_on(&mut self) {
+        (self.fatal, self.hang) = (Vec::new(), None);
+    }
+
     /// `None` if `line` isn't one of Go's own.
     fn read_own(&mut self, line: &str) -> Option<Vec<Report>> {
         if matches!(line, "PASS" | "FAIL") {
+            self.go_on();
             return Some(self.flush().into_iter().chain([Report::Done]).collect());
         }
         let rest = line.strip_prefix("=== ").or_else(|| line.strip_prefix("--- "))?;
@@ -152,8 +181,7 @@ impl Reader {
         }
         let mut reports = Vec::new();
         if matches!(verb, "RUN" | "CONT" | "PASS:" | "SKIP:") {
-            // The program goes on, so those weren't its last words.
-            self.fatal.clear();
+            self.go_on();
             reports = if verb.ends_with(':') && !self.is_framed { reports } else { self.flush() };
         }
         match verb {
@@ -211,6 +239,11 @@ impl Reader {
         (!self.fatal.is_empty()).then(|| self.fatal.join("\n"))
     }
 
+    /// Why the program has hung, if it has now ended with `code`. The runtime exits with 2.
+    pub(super) fn hang(&self, code: i32) -> Option<String> {
+        self.hang.clone().filter(|_| code == 2)
+    }
+
     pub(super) fn has_blamed(&self) -> bool {
         self.has_blamed
     }
@@ -223,7 +256,7 @@ mod tests {
     /// The ends of the tests in `output`, where `!` stands for the marker, and assertions have the word `want`.
     fn ends(output: &str) -> Vec<String> {
         let mut reader = Reader::default();
-        let read = |line: &str| reader.read(&line.replace('!', "\x16"), &|| line.contains("want"));
+        let read = |line: &str| reader.read(&line.replace('!', "\x16"), None, &|| line.contains("want"));
         let mut reports = Vec::from_iter(output.lines().flat_map(read));
         reports.extend(reader.flush());
         let end = |report| match report {

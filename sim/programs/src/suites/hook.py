@@ -19,6 +19,8 @@ if TYPE_CHECKING:
 IS_PYTEST = "hogwash_tests" in os.environ.get("PYTEST_PLUGINS", "")
 ONLY = os.environ.pop("HOGWASH_TESTS", "").splitlines()
 SKIPPED = os.environ.pop("HOGWASH_SKIP_TESTS", "").splitlines()
+# Tells these facts from what tests print.
+MARKER = "\x1e"
 # Runners and tests replace the standard error later.
 OUTPUT = os.dup(2)
 PROCESS = os.getpid()
@@ -34,7 +36,7 @@ class Loaded(Warning):
 
 def say(fact: str, **fields: str) -> None:
     if getpid() == PROCESS:
-        write(OUTPUT, (dumps({"fact": fact, **fields}) + "\n").encode())
+        write(OUTPUT, (MARKER + dumps({"fact": fact, **fields}) + "\n").encode())
 
 
 def spare_thread_starts(probe: Any) -> None:
@@ -91,6 +93,11 @@ def report_threads(_: int, interrupted: Any) -> None:
 
 def pytest_collection_modifyitems(items: list[Any]) -> None:
     items[:] = [item for item in items if is_wanted(item.nodeid)]
+
+
+def pytest_collection_finish(session: Any) -> None:
+    for item in session.items:
+        say("test", name=item.nodeid, step="list")
 
 
 def pytest_runtest_logstart(nodeid: str) -> None:
@@ -164,13 +171,25 @@ def watch_unittest() -> None:
         if isinstance(test, unittest.TestSuite):
             for part in test:
                 yield from flat(part)
-        elif is_wanted(name_of(test)):
+        elif not (ONLY or SKIPPED) or is_wanted(name_of(test)):
             yield test
 
     def run_chosen(runner: Any, test: Any) -> Any:
-        if not running:
-            outermost.clear()
-        return run(runner, unittest.TestSuite(flat(test)) if (ONLY or SKIPPED) and not running else test)
+        if running:
+            return run(runner, test)
+        outermost.clear()
+        chosen = list(flat(test))
+        names = [name_of(one) for one in chosen if isinstance(one, unittest.TestCase)]
+        for name in names:
+            say("test", name=name, step="list")
+        suite = unittest.TestSuite(chosen) if ONLY or SKIPPED else test
+        # A suite lets go of each test that has run.
+        del chosen
+        result = run(runner, suite)
+        # A test never begins if the setup of its class or module is skipped.
+        for name in [] if result.shouldStop else names:
+            say("test", name=name, step="done")
+        return result
 
     for method in "startTest stopTest addError addFailure addSubTest addSkip addUnexpectedSuccess".split():
         watch(method)

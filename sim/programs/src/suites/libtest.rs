@@ -1,9 +1,11 @@
 //! Reads the JSON events of a test binary of Rust.
 
 use super::progress::{LINES_MAX, Report};
-use super::{Suite, take_flag};
+use super::{Suite, take_flag, with_flags};
+use linux::suites::Author;
 use serde_json::Value;
 use sim::suite::Step;
+use sim::text::quoted;
 
 /// How an event begins.
 const START: &str = r#"{ "type": ""#;
@@ -13,26 +15,43 @@ const PANICKED: &str = " panicked at ";
 /// An event has all that its test has printed. One that is longer is dropped.
 const EVENT_BYTES_MAX: usize = 64 << 20;
 
-/// The flags for `suite`. It takes those from `words` that they replace.
-pub(super) fn flags(suite: &Suite, words: &mut Vec<String>) -> Vec<String> {
-    take_flag(words, &["--format"]);
+/// Replaces the filters by the names of the tests that they match. `LIST` prints a line `NAME: test` for each.
+const RESOLVE: &str = r#"set -f
+all=$(LIST) || exit
+for word in $all; do case $word in *:) names="$names ${word%:}";; esac; done
+exec "$@" "no test" $names"#;
+
+/// `words` without the filters, and without `--exact`.
+fn unfiltered(words: &[String]) -> Vec<String> {
+    let is_filter =
+        |at: usize| at > 0 && !words[at].starts_with('-') && !WITH_VALUE.contains(&words[at - 1].as_str());
+    (0..words.len())
+        .filter(|at| !is_filter(*at) && words[*at] != "--exact")
+        .map(|at| words[at].clone())
+        .collect()
+}
+
+/// The command `words`, with the flags for `suite`.
+pub(super) fn command(suite: &Suite, mut words: Vec<String>) -> Vec<String> {
+    take_flag(&mut words, &["--format"]);
     let mut flags = vec!["--format=json".to_owned()];
     if !words.iter().any(|word| word.starts_with("-Z")) {
         flags.push("-Zunstable-options".to_owned());
     }
-    let is_filter =
-        |at: usize| at > 0 && !words[at].starts_with('-') && !WITH_VALUE.contains(&words[at - 1].as_str());
-    let has_filter =
-        (0..words.len()).any(|at| is_filter(at) || words[at].starts_with("--skip") || words[at] == "--exact");
-    if !suite.only.is_empty() {
-        let kept = (0..words.len()).filter(|at| !is_filter(*at) && words[*at] != "--exact");
-        *words = kept.map(|at| words[at].clone()).collect();
-        flags.extend(suite.only.iter().cloned().chain(["--exact".to_owned()]));
-    } else if !suite.skipped.is_empty() && !has_filter {
-        flags.push("--exact".to_owned());
+    if suite.only.is_empty() && suite.skipped.is_empty() {
+        return with_flags(words, flags);
     }
+    flags.extend(suite.only.iter().cloned().chain(["--exact".to_owned()]));
     flags.extend(suite.skipped.iter().map(|name| format!("--skip={name}")));
-    flags
+    let exact = with_flags(unfiltered(&words), flags);
+    let has_filter = unfiltered(&words) != words || words.iter().any(|word| word.starts_with("--skip"));
+    if !suite.only.is_empty() || !has_filter {
+        return exact;
+    }
+    // `--exact` goes for all filters, and without it, `--skip` would leave out each test whose name contains another's.
+    let list = with_flags(words, vec!["--list".to_owned(), "--format=terse".to_owned()]);
+    let script = RESOLVE.replace("LIST", &Vec::from_iter(list.iter().map(|word| quoted(word))).join(" "));
+    ["sh", "-c", &script, "list"].map(str::to_owned).into_iter().chain(exact).collect()
 }
 
 #[derive(Default)]
@@ -41,6 +60,9 @@ pub(super) struct Reader {
     begun: String,
     /// What tests have printed since the last event, if nothing captures their output.
     printed: Vec<String>,
+    /// The thread that prints the events, from the start of its suite to the end.
+    runner: Option<Author>,
+    left: u64,
 }
 
 /// The first panic in `output`, with its place in front; or else the end of `output`.
@@ -48,15 +70,23 @@ fn reason(output: &str) -> String {
     let Some((_, panic)) = output.split_once(PANICKED) else {
         return Vec::from_iter(output.trim_end().lines().next_back()).concat();
     };
-    let lines = panic.lines().take_while(|line| !line.starts_with("note: run with `RUST_BACKTRACE"));
+    let is_end =
+        |line: &str| line.starts_with("note: run with `RUST_BACKTRACE") || line == "stack backtrace:";
+    let lines = panic.lines().take_while(|line| !is_end(line));
     Vec::from_iter(lines).join("\n").trim_end().replacen(":\n", ": ", 1)
 }
 
 impl Reader {
+    /// The number of tests that the runner has announced, and that haven't ended.
+    pub(super) fn left(&self) -> u64 {
+        self.left
+    }
+
     /// Gives `say` what is no event, and what a test that fails has printed.
-    pub(super) fn read(&mut self, line: &str, say: &dyn Fn(&str)) -> Vec<Report> {
-        let at = line.find(START).unwrap_or(line.len());
-        let (before, rest) = line.split_at(if self.begun.is_empty() { at } else { 0 });
+    pub(super) fn read(&mut self, line: &str, author: Option<Author>, say: &dyn Fn(&str)) -> Vec<Report> {
+        let is_own = self.runner.zip(author).is_none_or(|(runner, author)| runner == author);
+        let at = if self.begun.is_empty() { line.find(START) } else { Some(0) };
+        let (before, rest) = line.split_at(at.filter(|_| is_own).unwrap_or(line.len()));
         if !before.is_empty() || rest.is_empty() {
             say(before);
             if self.printed.len() < LINES_MAX && (!self.printed.is_empty() || before.contains(PANICKED)) {
@@ -68,7 +98,16 @@ impl Reader {
         if !event.as_ref().is_err_and(serde_json::Error::is_eof) || self.begun.len() > EVENT_BYTES_MAX {
             self.begun.clear();
         }
-        let Some(event) = event.ok().filter(|event| event["type"] == "test") else { return Vec::new() };
+        let Ok(event) = event else { return Vec::new() };
+        if event["type"] == "suite" {
+            self.runner = author.filter(|_| event["event"] == "started");
+            self.left += event["test_count"].as_u64().unwrap_or(0);
+        } else if event["event"] != "started" && event["event"] != "timeout" {
+            self.left = self.left.saturating_sub(1);
+        }
+        if event["type"] != "test" {
+            return Vec::new();
+        }
         let text = |field: &str| event[field].as_str().unwrap_or_default();
         text("stdout").lines().for_each(say);
         let (step, detail) = match text("event") {
@@ -97,7 +136,7 @@ mod tests {
             r#"no break{ "type": "test", "name": "a::b", "event": "failed", "stdout": "\nthread 'a::b' panicked at src/"#,
             r#"lib.rs:7:5:\nsold twice\nnote: run with `RUST_BACKTRACE=1`\n" }"#,
         ];
-        let reports = Vec::from_iter(lines.into_iter().flat_map(|line| reader.read(line, &|_| ())));
+        let reports = Vec::from_iter(lines.into_iter().flat_map(|line| reader.read(line, None, &|_| ())));
         assert_eq!(
             reports,
             [Report::Test("a::b".to_owned(), Step::Fail, "src/lib.rs:7:5: sold twice".to_owned())]

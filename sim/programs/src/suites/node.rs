@@ -14,12 +14,10 @@ pub(super) fn flags(suite: &Suite, words: &mut Vec<String>) -> Vec<String> {
     }
     let reporters = [("spec".to_owned(), "stdout"), (format!("{HOOKS}/reporter.mjs"), "stderr")]
         .map(|(name, to)| [format!("--test-reporter={name}"), format!("--test-reporter-destination={to}")]);
-    // Node matches each level of a name apart, and also all levels with spaces between them. The first level is the file.
+    // Node matches each level of a name apart. The first level is the file.
     let levels = suite.only.iter().flat_map(|name| name.split(SEPARATOR).skip(1));
     let chosen = levels.map(|level| format!("--test-name-pattern={}", exactly(level)));
-    let skipped = suite.skipped.iter().filter_map(|name| Some(name.split_once(SEPARATOR)?.1));
-    let skipped =
-        skipped.map(|name| format!("--test-skip-pattern={}", exactly(&name.replace(SEPARATOR, " "))));
+    let skipped = (!suite.skipped.is_empty()).then(|| format!("--require={HOOKS}/skip.cjs"));
     reporters.into_iter().flatten().chain(chosen).chain(skipped).collect()
 }
 

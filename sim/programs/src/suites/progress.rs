@@ -8,7 +8,7 @@ use sim::fault::stalls::Frame;
 use sim::history::{Fact, ProgramEnd};
 use sim::suite::{Runner, Step};
 use sim::{control, node};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
 /// The most threads that a failure records, the most lines of its detail, and the most characters of each.
@@ -18,6 +18,11 @@ const LINE_CHARS_MAX: usize = 400;
 /// Computing takes no simulated time, so only a loop that waits uses this part of the limit as CPU time. Each of its seconds costs
 /// a real one.
 const BUSY_PART: u32 = 10;
+/// Begins each fact of hogwash's own hooks, which tells them from what tests print.
+const MARKER: char = '\x1e';
+const FACT: &str = r#"{"fact""#;
+/// The most tests that an error names.
+const NAMES_MAX: usize = 5;
 
 /// What a line of a runner says.
 #[derive(Debug, PartialEq, Eq)]
@@ -25,8 +30,8 @@ pub(super) enum Report {
     Test(String, Step, String),
     /// The test waits for others to end.
     Rests(String),
-    /// The runtime has found a hang, and says so.
-    Hang(String),
+    /// A line says that the runtime has found a hang. That is true if the program then ends.
+    MayHang,
     /// All tests have ended.
     Done,
 }
@@ -40,8 +45,16 @@ pub(super) struct Progress {
     moved: (Duration, Duration),
     has_begun: bool,
     has_run: bool,
+    /// Whether any test has failed, and whether one has that counts.
     has_failed: bool,
+    has_verdict: bool,
     has_hung: bool,
+    /// What the runner has listed, and hasn't ended yet.
+    listed: BTreeSet<String>,
+    /// Whether only lines with the marker are facts about tests.
+    is_marked: bool,
+    /// What waited at [`Report::MayHang`].
+    waiters: Option<Vec<Waiter>>,
     /// Whether a hook has reported threads.
     has_waiters: bool,
     first_skip: Option<String>,
@@ -59,6 +72,7 @@ fn record_waiters(all: impl IntoIterator<Item = Waiter>) {
 impl Progress {
     pub(super) fn new(suite: Suite) -> Self {
         Self {
+            is_marked: suite.runner != Runner::Facts,
             suite,
             go: go::Reader::default(),
             libtest: libtest::Reader::default(),
@@ -67,7 +81,10 @@ impl Progress {
             has_begun: false,
             has_run: false,
             has_failed: false,
+            has_verdict: false,
             has_hung: false,
+            listed: BTreeSet::new(),
+            waiters: None,
             has_waiters: false,
             first_skip: None,
             last_lines: VecDeque::new(),
@@ -105,19 +122,31 @@ impl Progress {
 
     /// Reads a line of the program, and gives `say` what it has for people. Returns whether it is time to look for leaks.
     pub(super) fn hear(&mut self, line: &str, say: &dyn Fn(&str)) -> bool {
+        let printed = |text: &str| match clients::fact(text) {
+            Some(Fact::Test { .. } | Fact::Waiter { .. }) => {
+                node::record(Fact::Note { text: text.to_owned() })
+            }
+            _ => say(text),
+        };
         let reports = match self.suite.runner {
             Runner::Go => {
-                say(&go::without_markers(line));
-                self.go.read(line, &|| go::is_assertion(&linux::suites::printer()))
+                printed(&go::without_markers(line));
+                self.go.read(line, linux::suites::author(), &|| go::is_assertion(&linux::suites::printer()))
             }
-            Runner::Libtest => self.libtest.read(line, say),
+            Runner::Libtest => self.libtest.read(line, linux::suites::author(), &printed),
             Runner::ExitCode => {
-                say(line);
+                printed(line);
                 return false;
             }
-            _ => self.read_fact(line, say),
+            _ => {
+                let (before, fact) = self.split(line);
+                if !before.is_empty() || fact.is_empty() {
+                    printed(before);
+                }
+                self.read_fact(fact, say)
+            }
         };
-        if reports.is_empty() && !line.contains(r#"{"fact""#) {
+        if reports.is_empty() && !line.contains(FACT) {
             self.last_lines.drain(..self.last_lines.len().saturating_sub(LINES_MAX / 2));
             self.last_lines.push_back(line.to_owned());
         }
@@ -126,25 +155,37 @@ impl Progress {
         is_done && self.suite.checks_leaks
     }
 
-    /// A hook's fact may follow what a test has printed without a line break.
-    fn read_fact(&mut self, line: &str, say: &dyn Fn(&str)) -> Vec<Report> {
-        let (before, rest) = line.split_at(line.find(r#"{"fact""#).unwrap_or(0));
-        let fact = clients::fact(rest);
-        self.has_waiters |= matches!(fact, Some(Fact::Waiter { .. }));
-        if !before.is_empty() {
-            say(before);
+    /// What a test has printed in `line`, and the hook's fact. That may follow without a line break.
+    fn split<'a>(&mut self, line: &'a str) -> (&'a str, &'a str) {
+        if let Some(parts) = line.rsplit_once(MARKER).filter(|(_, rest)| rest.starts_with(FACT)) {
+            self.is_marked = true;
+            return parts;
         }
+        line.split_at(if self.is_marked { line.len() } else { line.find(FACT).unwrap_or(0) })
+    }
+
+    fn read_fact(&mut self, text: &str, say: &dyn Fn(&str)) -> Vec<Report> {
+        let fact = clients::fact(text);
+        self.has_waiters |= matches!(fact, Some(Fact::Waiter { .. }));
         let Some(Fact::Test { name, step, detail }) = fact else {
-            say(rest);
+            if !text.is_empty() {
+                say(text);
+            }
             return Vec::new();
         };
-        let Some(step) = Step::named(&step) else {
-            node::record(Fact::RunError {
+        match (Step::named(&step), step.as_str()) {
+            (Some(step), _) => return vec![Report::Test(name, step, detail)],
+            (None, "list") => self.list(name),
+            (None, "done") => _ = self.listed.remove(&name),
+            (None, _) => node::record(Fact::RunError {
                 reason: format!("the test `{name}` has the unknown step `{step}`"),
-            });
-            return Vec::new();
-        };
-        vec![Report::Test(name, step, detail)]
+            }),
+        }
+        Vec::new()
+    }
+
+    fn list(&mut self, name: String) {
+        self.listed.extend(self.suite.counts(&name, Step::Pass).then_some(name));
     }
 
     fn follow(&mut self, report: Report) {
@@ -157,8 +198,11 @@ impl Progress {
                 self.note_move();
                 self.has_failed |= step.is_failure();
             }
-            Report::Rests(name) => self.running.retain(|known| *known != name),
-            Report::Hang(why) => self.hang(&why),
+            Report::Rests(name) => {
+                self.running.retain(|known| *known != name);
+                self.list(name);
+            }
+            Report::MayHang => self.waiters = Some(linux::suites::waiters()),
             Report::Done => {}
         }
     }
@@ -170,6 +214,7 @@ impl Progress {
             }
         }
         self.running.retain(|known| *known != name);
+        self.listed.remove(&name);
         if step == Step::Begin {
             linux::suites::begin_test(&name);
             self.running.push(name.clone());
@@ -182,6 +227,7 @@ impl Progress {
         self.has_begun = true;
         self.has_run |= step.has_run();
         self.has_failed |= step.is_failure();
+        self.has_verdict |= step.is_failure();
         let lines =
             detail.lines().take(LINES_MAX).map(|line| String::from_iter(line.chars().take(LINE_CHARS_MAX)));
         node::record(Fact::Test {
@@ -200,6 +246,10 @@ impl Progress {
 
     /// Records that the running tests hang, or else the program does.
     pub(super) fn hang(&mut self, why: &str) {
+        self.hang_with(why, linux::suites::waiters);
+    }
+
+    fn hang_with(&mut self, why: &str, waiters: impl FnOnce() -> Vec<Waiter>) {
         self.go.flush().into_iter().for_each(|report| self.follow(report));
         let mut names = self.innermost();
         if names.is_empty() {
@@ -207,7 +257,7 @@ impl Progress {
         }
         // The threads of Node only show its event loop.
         if !self.has_waiters && self.suite.runner != Runner::Node {
-            record_waiters(linux::suites::waiters());
+            record_waiters(waiters());
         }
         names.into_iter().for_each(|name| self.record(name, Step::Hang, why));
         self.has_hung = true;
@@ -234,6 +284,11 @@ impl Progress {
     pub(super) fn end(&mut self, end: End) -> End {
         if self.suite.runner == Runner::ExitCode {
             return end;
+        }
+        if let End::Exited(code) = end
+            && let Some((why, waiters)) = self.go.hang(code).zip(self.waiters.take())
+        {
+            self.hang_with(&why, || waiters);
         }
         self.go.flush().into_iter().for_each(|report| self.follow(report));
         let how = match end {
@@ -265,6 +320,24 @@ impl Progress {
             node::record(Fact::RunError { reason: format!("it ran no test ({why})") });
             return End::Exited(0);
         }
-        if self.has_failed { End::Exited(0) } else { end }
+        let end = if self.has_failed { End::Exited(0) } else { end };
+        if let Some(reason) = self.left_out().filter(|_| !self.has_verdict && end == End::Exited(0)) {
+            node::record(Fact::RunError { reason });
+        }
+        end
+    }
+
+    /// Which tests the program has never got to, if there are any. Rust's runner only counts its tests.
+    fn left_out(&self) -> Option<String> {
+        if self.libtest.left() > 0 {
+            return Some(format!(
+                "its runner has counted {} more",
+                sim::text::counted(self.libtest.left(), "test")
+            ));
+        }
+        let names = Vec::from_iter(self.listed.iter().take(NAMES_MAX).map(|name| format!("`{name}`")));
+        let more = if self.listed.len() > NAMES_MAX { " and more" } else { "" };
+        (!names.is_empty())
+            .then(|| format!("its runner has listed {}{more}, which never ran", names.join(", ")))
     }
 }

@@ -14,10 +14,12 @@ const remarks = new Map();
 const mentions = new Map();
 // By file, the error with which it has failed although none of its tests ran then.
 const failed = new Map();
+// By file, and by a test's key, the names of its calls that wait for their turn.
+const queued = new Map();
 const isFiltered = process.execArgv.some((word) => /^--test-(name-pattern|skip-pattern|only)/.test(word));
 
 const fact = (name, step, detail = "") =>
-  JSON.stringify({ fact: "test", name: name.replaceAll("\n", " "), step, detail: detail.slice(0, 4000) }) + "\n";
+  "\x1e" + JSON.stringify({ fact: "test", name: name.replaceAll("\n", " "), step, detail: detail.slice(0, 4000) }) + "\n";
 
 function reason(error) {
   const cause = error?.cause ?? error;
@@ -39,6 +41,7 @@ function* endFile(file, error) {
   for (const name of open) {
     yield innermost.includes(name) ? fact(name, "crash", lastWords(file, error)) : fact(name, "skip");
   }
+  for (const name of [...(queued.get(file)?.values() ?? [])].flat()) yield fact(name, "list");
   if (open.length === 0 && error && error.failureType !== "subtestsFailed") {
     failed.set(file, error);
   } else if (!error && !within.has(file) && !isFiltered) {
@@ -75,7 +78,7 @@ function end(name, { skip, todo, details }) {
 // Node holds `test:pass` and `test:fail` back until all earlier tests and files have ended. `test:complete` comes at once.
 export default async function* report(events) {
   for await (const { type, data } of events) {
-    if (!["test:dequeue", "test:complete", "test:stderr", "test:diagnostic", "test:fail"].includes(type)) continue;
+    if (!["test:enqueue", "test:dequeue", "test:complete", "test:stderr", "test:diagnostic", "test:fail"].includes(type)) continue;
     const file = relative(process.cwd(), (data.entryFile ?? data.file ?? data.name ?? "").replace(/^file:\/\//, ""));
     if (type === "test:stderr") {
       errors.set(file, [...(errors.get(file) ?? []), data.message.trimEnd()].slice(-20));
@@ -95,7 +98,11 @@ export default async function* report(events) {
     const key = [file, data.testId ?? [data.line, data.column, data.nesting, data.name]].join(":");
     const above = (within.get(file) ?? []).slice(0, data.nesting);
     const name = `${names.get(`${file}:${data.parentId}`) ?? [file, ...above].join(" > ")} > ${data.name}`;
-    if (type === "test:dequeue") {
+    const waiting = queued.get(file) ?? queued.set(file, new Map()).get(file);
+    if (type === "test:enqueue") {
+      waiting.set(key, [...(waiting.get(key) ?? []), name]);
+    } else if (type === "test:dequeue") {
+      waiting.get(key)?.shift();
       within.set(file, [...above, data.name]);
       names.set(key, name);
       const mention = `"${data.name}" at ${relative(process.cwd(), data.file ?? file)}:${data.line}:${data.column}`;
@@ -104,6 +111,7 @@ export default async function* report(events) {
       yield fact(name, "begin");
     } else if (begun.get(key)?.length || !names.has(key)) {
       // The end of a test may come twice, and one that is cancelled has never begun.
+      if (!begun.get(key)?.length) waiting.get(key)?.shift();
       yield end(begun.get(key)?.shift() ?? name, data);
     }
   }

@@ -23,18 +23,23 @@ public final class HogwashJUnit4 extends RunListener {
     public static void main(String[] classes) throws Exception {
         JUnitCore core = new JUnitCore();
         core.addListener(new HogwashJUnit4());
-        for (String name : classes) {
+        HogwashTests.listeners(RunListener.class).forEach(core::addListener);
+        for (String name : classes) HogwashTests.report(name, "list", "");
+        for (String name : HogwashTests.ordered(classes)) {
             Class<?> type = Class.forName(name, false, HogwashJUnit4.class.getClassLoader());
-            if (!hasTests(type)) continue;
-            Runner runner = Request.aClass(type).getRunner();
-            try {
-                new Chosen().apply(runner);
-                core.run(runner);
-            } catch (NoTestsRemainException none) {
-                // Other classes have the chosen tests.
-            }
+            if (hasTests(type)) run(core, Request.aClass(type).getRunner());
+            HogwashTests.report(name, "done", "");
         }
         System.exit(0);
+    }
+
+    private static void run(JUnitCore core, Runner runner) {
+        try {
+            new Chosen().apply(runner);
+            core.run(runner);
+        } catch (NoTestsRemainException none) {
+            // Other classes have the chosen tests.
+        }
     }
 
     /** Surefire lists classes by their names alone. */
@@ -65,8 +70,8 @@ public final class HogwashJUnit4 extends RunListener {
         @Override
         public boolean shouldRun(Description test) {
             if (test.getMethodName() == null) return test.isTest() || test.getChildren().stream().anyMatch(this::shouldRun);
-            String groups = System.getProperty("hogwash.groups");
-            String excluded = System.getProperty("hogwash.excludegroups");
+            String groups = HogwashTests.setting("groups");
+            String excluded = HogwashTests.setting("excludegroups");
             boolean isInGroup = (groups == null || isIn(test, groups)) && (excluded == null || !isIn(test, excluded));
             return isInGroup && HogwashTests.isWanted(test.getClassName(), test.getMethodName());
         }

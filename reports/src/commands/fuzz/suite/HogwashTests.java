@@ -2,6 +2,8 @@ import java.io.FileDescriptor;
 import java.io.FileOutputStream;
 import java.io.PrintStream;
 import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
 
@@ -11,6 +13,7 @@ final class HogwashTests {
     private static final PrintStream OUTPUT = new PrintStream(new FileOutputStream(FileDescriptor.err), true);
     private static final List<String> ONLY = names("HOGWASH_TESTS");
     private static final List<String> SKIPPED = names("HOGWASH_SKIP_TESTS");
+    private static final List<String> SKIPPED_CALLS = Arrays.asList(System.getenv().getOrDefault("HOGWASH_SKIP_TESTS", "").split("\n"));
 
     static {
         sun.misc.Signal.handle(new sun.misc.Signal("PWR"), signal -> reportThreads());
@@ -53,11 +56,40 @@ final class HogwashTests {
         String bare = method.split("[(\\[]")[0];
         String name = type + "#" + bare;
         boolean isChosen = ONLY.isEmpty() || ONLY.contains(name) || ONLY.contains(type);
-        return isChosen && !SKIPPED.contains(name) && isRequested(type, bare);
+        if (!isChosen || !isRequested(type, bare) || SKIPPED_CALLS.contains(name)) return false;
+        // JUnit 4 names each call of a method with parameters before it runs.
+        if (!method.equals(bare)) return !SKIPPED_CALLS.contains(type + "#" + method);
+        // The Platform can only leave out all calls, and hogwash must know that the others never ran.
+        if (SKIPPED.contains(name)) report(name, "list", "");
+        return !SKIPPED.contains(name);
+    }
+
+    /** A setting of Surefire; `null` if it has none. */
+    static String setting(String key) {
+        return System.getProperty("hogwash." + key);
+    }
+
+    /** The classes in Surefire's order. They come sorted, which is as good as any order that a file system or the clock gives. */
+    static List<String> ordered(String[] classes) {
+        List<String> all = Arrays.asList(classes);
+        if ("reversealphabetical".equals(setting("runOrder"))) Collections.reverse(all);
+        if ("random".equals(setting("runOrder"))) Collections.shuffle(all);
+        return all;
+    }
+
+    /** The listeners that Surefire's settings name. */
+    static <T> List<T> listeners(Class<T> type) throws ReflectiveOperationException {
+        List<T> all = new ArrayList<>();
+        for (String name : setting("listener") == null ? new String[0] : setting("listener").split(",")) {
+            Object listener = Class.forName(name.trim()).getConstructor().newInstance();
+            if (!type.isInstance(listener)) throw new IllegalArgumentException("hogwash can't run the listener " + name);
+            all.add(type.cast(listener));
+        }
+        return all;
     }
 
     private static void say(String... fields) {
-        StringBuilder line = new StringBuilder("{");
+        StringBuilder line = new StringBuilder("\u001e{");
         for (int index = 0; index < fields.length; index++) {
             line.append('"');
             for (char letter : fields[index].substring(0, Math.min(4000, fields[index].length())).toCharArray()) {

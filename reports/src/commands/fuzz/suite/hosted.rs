@@ -62,18 +62,15 @@ impl Host {
     }
 
     pub(super) fn unit(self, command: &[String], built: &Path) -> Result<Unit> {
-        let mut words = project::portable(command);
+        let words = project::portable(command);
         if self == Self::Go {
-            // Go removes its binary, which replays need.
-            words[0] = build::keep(Path::new(&command[0]), &command[0], ".", built)?;
+            return build::go_unit(words, Path::new(&command[0]), ".", built);
         }
-        let mut unit = Unit::of(words);
-        if self == Self::Cargo {
-            unit.take_of_cargo(
-                std::env::vars_os()
-                    .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok())),
-            );
-        }
+        let mut unit = build::cargo_unit(words)?;
+        unit.take_of_cargo(
+            std::env::vars_os()
+                .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok())),
+        );
         Ok(unit)
     }
 
@@ -175,7 +172,7 @@ fn of_cargo(results: &Results<'_>, output: &[String], shows_output: bool) -> Vec
 /// Repeats `trial`, and copies the profiles that its program has written to the host.
 fn write_profiles(suites: &Suites<'_>, trial: &Trial) -> Result<()> {
     let wanted = &suites.units[0].results;
-    if wanted.is_empty() || trial.digest.is_empty() {
+    if wanted.is_empty() || trial.digest.is_empty() || crate::interrupt::has_come() {
         return Ok(());
     }
     let (found, node) = (Arc::<Mutex<Option<Files>>>::default(), trial.plan.nodes[0].name.clone());

@@ -1,6 +1,7 @@
 //! `mvn test`: takes the JVM that Surefire would fork, with its classes and properties, and gives it a launcher that reports facts.
 
-use super::build::{Call, Capture};
+use super::capture::{Call, Capture};
+use super::kept::Kept;
 use super::project::concealed;
 use super::unit::Unit;
 use anyhow::{Context, Result, bail, ensure};
@@ -15,10 +16,9 @@ const KEEP: &str = r#"for word; do
   case "$word" in */surefire*) if [ -d "$word" ]; then cp "$word"/surefire*tmp "$own"; elif [ -f "$word" ]; then cp "$word" "$own"; fi ;; esac
 done
 printf 'Z,0,BYE!\n:maven-surefire-event:\003:bye:\n'"#;
-/// With these, Surefire forks one JVM for each module, and doesn't mind that this runs no test.
-const FLAGS: [&str; 5] = [
+/// With these, Surefire forks one JVM at a time, and doesn't mind that this runs no test.
+const FLAGS: [&str; 4] = [
     "-DforkCount=1",
-    "-DreuseForks=true",
     "-DfailIfNoTests=false",
     "-Dsurefire.failIfNoSpecifiedTests=false",
     "-Dsurefire.useModulePath=false",
@@ -29,8 +29,23 @@ const LAUNCHERS: [(&str, &str, &str); 2] = [
     ("/junit-platform-launcher-", "HogwashPlatform", include_str!("HogwashPlatform.java")),
     ("/junit-4.", "HogwashJUnit4", include_str!("HogwashJUnit4.java")),
 ];
-/// The properties of Surefire that choose among the tests of a class.
-const FILTERS: [&str; 3] = ["requestedTest", "groups", "excludegroups"];
+const ONLY_JUNIT: &str = "hogwash runs Maven's tests only with JUnit 4, or with the JUnit Platform";
+/// Surefire's providers for JUnit, each with the index of its launcher.
+const PROVIDERS: [(&str, usize); 3] =
+    [(".JUnitPlatformProvider", 0), (".JUnit4Provider", 1), (".JUnitCoreProvider", 1)];
+/// How the properties of Surefire begin that decide which tests run, and how. Launchers get them after `hogwash.`.
+const SETTINGS: [&str; 10] = [
+    "configurationParameters",
+    "excludegroups",
+    "excludejunit5engines",
+    "groups",
+    "includejunit5engines",
+    "junit.vintage.execution.",
+    "listener",
+    "requestedTest",
+    "runOrder",
+    "testng.",
+];
 
 /// A file of `java.util.Properties`, as Java writes it.
 fn properties(text: &str) -> BTreeMap<String, String> {
@@ -45,6 +60,7 @@ fn properties(text: &str) -> BTreeMap<String, String> {
                 '\\' => match letters.next()? {
                     'u' => u16::from_str_radix(&String::from_iter(letters.by_ref().take(4)), 16).ok()?,
                     'n' => b'\n'.into(),
+                    'r' => b'\r'.into(),
                     't' => b'\t'.into(),
                     other => other as u16,
                 },
@@ -63,13 +79,31 @@ fn of_jdk(name: &str) -> PathBuf {
     own.filter(|path| path.is_file()).unwrap_or_else(|| name.into())
 }
 
-/// Compiles the launcher for `classes`, unless that was done before. Returns its folder and its name.
-fn launcher(classes: &[String], built: &Path) -> Result<(PathBuf, &'static str)> {
-    let found =
-        LAUNCHERS.iter().find_map(|one| Some((classes.iter().find(|path| path.contains(one.0))?, one)));
-    let Some((jar, &(_, name, source))) = found else {
-        bail!("hogwash runs Maven's tests only with JUnit 4, or with the JUnit Platform")
+/// Refuses the settings `own` of Surefire if no launcher can follow them. Returns the index of the launcher.
+fn check(own: &BTreeMap<String, String>) -> Result<usize> {
+    let get = |key: &str| own.get(key).map_or("", String::as_str);
+    let Some((_, index)) = PROVIDERS.iter().find(|(name, _)| get("providerConfiguration").ends_with(name))
+    else {
+        bail!("{ONLY_JUNIT}")
     };
+    ensure!(
+        *index == 0 || ["", "none"].contains(&get("parallel")),
+        "hogwash can't follow `parallel` for JUnit 4 before Surefire 3.6: upgrade that, or remove the setting"
+    );
+    let (requested, lists) =
+        (get("requestedTest"), [get("junit.includes.scan.list"), get("junit.excludes.scan.list")]);
+    let names_methods = match requested {
+        "" => lists.iter().any(|list| list.contains('#')),
+        _ => requested.contains("%regex[") && requested.contains('#'),
+    };
+    ensure!(!names_methods, "hogwash can choose methods only by `-Dtest=Class#method`, without `%regex`");
+    Ok(*index)
+}
+
+/// Compiles the launcher `index` for `classes`, unless that was done before. Returns its folder and its name.
+fn launcher(index: usize, classes: &[String], built: &Path) -> Result<(PathBuf, &'static str)> {
+    let (start, name, source) = LAUNCHERS[index];
+    let jar = classes.iter().find(|path| path.contains(start)).context(ONLY_JUNIT)?;
     let folder = built.join(fingerprint(
         "launcher",
         &format!("{}{COMMON}{source}", jar.rsplit('/').next().unwrap_or_default()),
@@ -110,21 +144,30 @@ fn unit(call: &Call, built: &Path) -> Result<Option<Unit>> {
         .context("this version of Surefire starts its tests in a way that hogwash doesn't know")?;
     let list =
         |key: &str| Vec::from_iter((0..).map_while(|index| own.get(&format!("{key}.{index}")).cloned()));
+    let index = check(own)?;
     let of_class = own.get("forkTestSet").and_then(|set| Some(set.split_once('|')?.1.to_owned()));
     let mut tests = of_class.map_or_else(|| list("tc"), |class| vec![class]);
     tests.sort();
     if tests.is_empty() {
         return Ok(None);
     }
-    let of_junit = list("surefireClassPathUrl").into_iter().filter(|path| !path.contains("/surefire/"));
+    // Surefire's own jar has the classes for some of its orders.
+    let has_order = own.get("runOrder").is_some_and(|order| order != "filesystem");
+    let is_needed = |path: &String| {
+        !path.contains("/surefire/") || has_order && path.contains("/surefire-junit-platform/")
+    };
+    let of_junit = list("surefireClassPathUrl").into_iter().filter(is_needed);
     let mut classes = Vec::from_iter(list("classPathUrl").into_iter().chain(of_junit));
-    let (folder, name) = launcher(&classes, built)?;
+    let (folder, name) = launcher(index, &classes, built)?;
     classes.push(folder.display().to_string());
     // The optimising compiler would cost each seed more than it saves. The project's own flags follow, and win.
     let mut words = vec![of_jdk("java").display().to_string(), "-XX:TieredStopAtLevel=1".to_owned()];
     words.extend((own.get("enableAssertions").is_none_or(|flag| flag == "true")).then(|| "-ea".to_owned()));
-    let is_booter =
-        |word: &&String| *word == "-jar" || word.starts_with('@') || word.ends_with(".ForkedBooter");
+    let is_booter = |word: &&String| {
+        *word == "-jar"
+            || word.starts_with('@') && word.contains("/surefireargs")
+            || word.ends_with(".ForkedBooter")
+    };
     words.extend(call.words.iter().take_while(|word| !is_booter(word)).cloned());
     let is_ours =
         |name: &str| name == "jvm" || FLAGS.iter().any(|flag| flag[2..].split('=').next() == Some(name));
@@ -136,24 +179,25 @@ fn unit(call: &Call, built: &Path) -> Result<Option<Unit>> {
             .filter(|(name, _)| is_kept(name))
             .map(|(name, value)| format!("-D{name}={}", concealed(value))),
     );
-    let filters = FILTERS
-        .iter()
-        .filter_map(|key| own.get(*key).filter(|value| !value.is_empty()).map(|value| (key, value)));
-    words.extend(filters.map(|(key, value)| format!("-Dhogwash.{key}={value}")));
+    let is_set =
+        |key: &str, value: &str| !value.is_empty() && SETTINGS.iter().any(|start| key.starts_with(start));
+    let settings = own.iter().filter(|(key, value)| is_set(key, value));
+    // Each build draws another seed, and hogwash's own seeds take its place.
+    let settings = settings.filter(|(key, _)| *key != "runOrderRandomSeed");
+    words.extend(settings.map(|(key, value)| format!("-Dhogwash.{key}={value}")));
     words.push(name.to_owned());
     words.extend(tests);
-    let is_new = |(name, value): &(&String, &String)| {
-        std::env::var(name).as_ref() != Ok(*value) && !name.starts_with("MAVEN_")
-    };
-    let variables = call
-        .variables
-        .iter()
-        .filter(is_new)
-        .filter(|(name, _)| !["_", "OLDPWD", "PWD", "SHLVL"].contains(&name.as_str()));
-    let mut variables = BTreeMap::from_iter(variables.map(|(name, value)| (name.clone(), concealed(value))));
-    variables.insert("CLASSPATH".to_owned(), classes.join(":"));
-    let (label, folder) = (call.label(), Some(call.folder.clone()));
-    Ok(Some(Unit { label, runner: Runner::Facts, words, folder, variables, results: Vec::new() }))
+    let mut unit = Unit::of(words);
+    (unit.label, unit.runner) = (call.label(), Runner::Facts);
+    unit.start_as(call);
+    unit.variables.values_mut().for_each(|value| *value = concealed(value));
+    unit.variables.insert("CLASSPATH".to_owned(), classes.join(":"));
+    for folder in list("classPathUrl").iter().filter(|path| Path::new(path).is_dir()) {
+        let builds =
+            built.join(fingerprint("built", &super::portable(std::slice::from_ref(folder)).concat()));
+        unit.mount(Kept::folder(Path::new(folder), &builds)?, folder);
+    }
+    Ok(Some(unit))
 }
 
 /// The JVMs of the Maven command `command`.
@@ -162,7 +206,7 @@ pub(super) fn units(command: &[String], built: &Path) -> Result<Vec<Unit>> {
     let ours = ["--batch-mode".to_owned(), format!("-Djvm={}", capture.script)]
         .into_iter()
         .chain(FLAGS.map(str::to_owned));
-    let calls = capture.calls(&Vec::from_iter(command.iter().cloned().chain(ours)))?;
+    let calls = capture.calls(&Vec::from_iter(command.iter().cloned().chain(ours)), &[])?;
     let mut units: Vec<Unit> =
         calls.iter().filter_map(|call| unit(call, built).transpose()).collect::<Result<_>>()?;
     units.sort_by(|one, other| (&one.label, &one.words).cmp(&(&other.label, &other.words)));

@@ -1,8 +1,8 @@
 //! The project around a test program, and what its tests get of their caller.
 //!
-//! A scenario has no path of this checkout, and only the variables that matter, so it gives the same runs in any other.
+//! A scenario has no path of this checkout. It has the values of a few variables, and of the others only the names.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use sim::fault::stalls::Frame;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Component, Path, PathBuf};
@@ -23,9 +23,10 @@ const LIBRARIES: [&str; 4] = ["node_modules", "site-packages", "target", "vendor
 const OF_RUNTIMES: &str = "ASAN_OPTIONS CLASSPATH GODEBUG GOGC GOMAXPROCS GOMEMLIMIT GORACE GOTRACEBACK JAVA_TOOL_OPTIONS \
     LD_LIBRARY_PATH LSAN_OPTIONS NODE_ENV NODE_OPTIONS NODE_PATH PYTEST_ADDOPTS PYTEST_DISABLE_PLUGIN_AUTOLOAD PYTEST_PLUGINS \
     PYTHONHASHSEED PYTHONPATH PYTHONWARNINGS RUST_LOG RUST_MIN_STACK RUST_TEST_THREADS TSAN_OPTIONS UBSAN_OPTIONS";
-/// Those that describe the caller's machine and shell. The simulation has its own.
-const OF_MACHINE: &str =
-    "_ HOME HOSTNAME LANG LC_ALL LOGNAME NO_COLOR OLDPWD PATH PWD SHELL SHLVL TERM TMPDIR TZ USER";
+/// Those that say where the caller and its files are. The simulation has its own.
+pub(super) const OF_SIMULATION: [&str; 7] = ["_", "HOME", "OLDPWD", "PATH", "PWD", "SHLVL", "TMPDIR"];
+/// Those that describe the caller's machine. Sources have such words by chance.
+const OF_MACHINE: &str = "HOSTNAME LANG LC_ALL LOGNAME NO_COLOR SHELL TERM TZ USER";
 
 /// The folder that holds the tests.
 pub(super) struct Project {
@@ -34,10 +35,10 @@ pub(super) struct Project {
     pub(super) top: Option<(PathBuf, usize)>,
     /// The names of its source files.
     sources: BTreeSet<String>,
-    /// The caller's variables that tests get: those that the sources name, and those of runtimes.
+    /// The caller's variables that the sources name, and those of runtimes. A command that repeats a run sets them.
     pub(super) variables: BTreeMap<String, String>,
-    /// The names of the others.
-    pub(super) withheld: Vec<String>,
+    /// The names of the others. Tests get them too, but no file has their values.
+    pub(super) others: Vec<String>,
 }
 
 /// The source files at and below `top`, the upper ones first.
@@ -62,6 +63,18 @@ fn source_files(top: &Path) -> Vec<PathBuf> {
     files
 }
 
+/// The caller's variables that tests get.
+fn shell_variables() -> Result<BTreeMap<String, String>> {
+    let mut all = BTreeMap::new();
+    for (name, value) in std::env::vars_os().filter(|(name, _)| OF_SIMULATION.iter().all(|own| name != own)) {
+        let Some((name, value)) = name.to_str().zip(value.to_str()) else {
+            bail!("the variable `{}` isn't UTF-8, so tests can't get it: unset it", name.display())
+        };
+        all.insert(name.to_owned(), value.to_owned());
+    }
+    Ok(all)
+}
+
 impl Project {
     /// The one around the current folder. It has all that the relative paths among `words` lead to.
     pub(super) fn around(words: &[String]) -> Result<Self> {
@@ -74,10 +87,10 @@ impl Project {
             .map(|top| (top.to_owned(), depth));
         let files = top.as_ref().map(|(top, _)| source_files(top)).unwrap_or_default();
         let is_in = |list: &str, name: &str| list.split_whitespace().any(|known| known == name);
-        let all = std::env::vars_os()
-            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+        let (of_machine, all): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            shell_variables()?.into_iter().partition(|(name, _)| is_in(OF_MACHINE, name));
         let (mut variables, mut others): (BTreeMap<_, _>, BTreeMap<_, _>) =
-            all.filter(|(name, _)| !is_in(OF_MACHINE, name)).partition(|(name, _)| is_in(OF_RUNTIMES, name));
+            all.into_iter().partition(|(name, _)| is_in(OF_RUNTIMES, name));
         let is_script = |path: &PathBuf| {
             path.metadata().is_ok_and(|file| file.is_file() && file.len() <= SOURCE_BYTES_MAX)
         };
@@ -87,7 +100,13 @@ impl Project {
             variables.extend(names.filter_map(|name| others.remove_entry(name)));
         }
         let sources = files.iter().filter_map(|file| Some(file.file_name()?.to_str()?.to_owned())).collect();
-        Ok(Self { here, top, sources, variables, withheld: others.into_keys().collect() })
+        Ok(Self {
+            here,
+            top,
+            sources,
+            variables,
+            others: others.into_keys().chain(of_machine.into_keys()).collect(),
+        })
     }
 
     /// `text` with the paths into the project as its programs see them.

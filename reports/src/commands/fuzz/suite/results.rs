@@ -1,6 +1,7 @@
 //! The verdicts of tests: as text, as JSON lines, as JUnit XML, and for GitHub.
 
-use super::project::{self, Project};
+use super::project;
+use super::unit::write_whole;
 use super::{Suites, cause};
 use crate::exit::Exit;
 use crate::forms::github;
@@ -41,19 +42,8 @@ pub(super) struct Row<'a> {
 pub(super) struct Results<'a> {
     suites: &'a Suites<'a>,
     /// Each with the index of its unit.
-    pub(super) all: &'a [(usize, Examined)],
+    pub(super) all: Vec<(usize, &'a Examined)>,
     pub(super) rows: Vec<Row<'a>>,
-}
-
-/// A line that names the variables that tests don't get, after a line break.
-pub(super) fn withheld(project: &Project) -> String {
-    if project.withheld.is_empty() {
-        return String::new();
-    }
-    let names = project.withheld.join(" ");
-    format!(
-        "\nNo source file names these variables, so tests don't get them; `--set test.env=NAME=value` adds one: {names}"
-    )
 }
 
 fn rate(Rate { failed, runs }: Rate) -> String {
@@ -61,9 +51,9 @@ fn rate(Rate { failed, runs }: Rate) -> String {
 }
 
 impl<'a> Results<'a> {
-    pub(super) fn new(suites: &'a Suites<'a>, all: &'a [(usize, Examined)]) -> Self {
-        let mut results = Self { suites, all, rows: Vec::new() };
-        for (unit, examined) in all {
+    pub(super) fn new(suites: &'a Suites<'a>, units: &[usize], all: &'a [Examined]) -> Self {
+        let mut results = Self { suites, all: units.iter().copied().zip(all).collect(), rows: Vec::new() };
+        for (unit, examined) in units.iter().zip(all) {
             for (name, test) in &examined.tests {
                 let mut row = Row { unit: *unit, name, test, status: test.status(), lines: Vec::new() };
                 row.lines = results.lines(&row).unwrap_or_default();
@@ -200,7 +190,7 @@ impl<'a> Results<'a> {
     /// What is no verdict of a test, and the counts.
     pub(super) fn summary(&self) -> Vec<String> {
         let (mut lines, has_run) = (Vec::new(), self.count(Status::Skipped) < self.rows.len());
-        for (unit, examined) in self.all {
+        for (unit, examined) in &self.all {
             let label = &self.suites.units[*unit].label;
             let seeds = |seeds: &std::collections::BTreeSet<u64>| {
                 Vec::from_iter(seeds.iter().take(SEEDS_MAX).map(u64::to_string)).join(" ")
@@ -243,25 +233,25 @@ impl<'a> Results<'a> {
             names(&|row| row.test.is_new).map(|names| format!("new, and so run on further seeds: {names}")),
         );
         lines.extend((self.count(Status::Broken) > 0).then(|| ONLY_INSIDE.to_owned()));
-        if !has_run || self.count(Status::Broken) + self.count(Status::Failed) > 0 {
-            lines.extend(withheld(&self.suites.project).lines().skip(1).map(str::to_owned));
-        }
+        let unstored = self.all.iter().find_map(|(_, examined)| examined.unstored.as_ref());
+        lines.extend(unstored.map(|why| format!("a failing run isn't stored: {why}")));
         let left = self.left();
         lines.extend(
             (left > 0).then(|| {
                 format!("{} not tried; `--base` names the seed to go on with", counted(left, "seed"))
             }),
         );
+        lines.push(self.counts());
+        lines
+    }
+
+    /// Such as `3 tests on 20 seeds: 2 passed, 1 flaky`.
+    fn counts(&self) -> String {
         let all = [Status::Passed, Status::Flaky, Status::Broken, Status::Failed, Status::Skipped];
         let counts = all.into_iter().filter(|status| *status == Status::Passed || self.count(*status) > 0);
         let counts = Vec::from_iter(counts.map(|status| format!("{} {}", self.count(status), status.word())))
             .join(", ");
-        lines.push(format!(
-            "{} on {}: {counts}",
-            counted(self.rows.len(), "test"),
-            counted(self.seeds(), "seed")
-        ));
-        lines
+        format!("{} on {}: {counts}", counted(self.rows.len(), "test"), counted(self.seeds(), "seed"))
     }
 
     /// The names after `--test` for which no test has run.
@@ -288,12 +278,12 @@ impl<'a> Results<'a> {
         Vec::from_iter(self.failures().map(failure).chain(self.summary())).join("\n")
     }
 
-    fn json(&self, row: &Row<'_>) -> Value {
+    fn json(&self, kind: &str, row: &Row<'_>) -> Value {
         let of = |Rate { failed, runs }| json!({"failed": failed, "runs": runs});
         let [plain, pauses, stalls] = KINDS.map(|(kind, _)| of(row.test.rate(|_, own| own == kind)));
         let (trial, all) = (row.test.failure(), row.test.rate(|_, _| true));
         let end = trial.and_then(|trial| trial.failure(row.name));
-        json!({"v": 1, "type": "test", "program": self.suites.units[row.unit].label, "name": row.name, "verdict": row.status.word(),
+        json!({"v": 1, "type": kind, "program": self.suites.units[row.unit].label, "name": row.name, "verdict": row.status.word(),
             "failed": all.failed, "runs": all.runs, "plain": plain, "pauses": pauses, "stalls": stalls,
             "alone": of(row.test.rate(|is_alone, _| is_alone)), "new": row.test.is_new, "seeds": row.test.seeds,
             "failure": end.map(|end| end.step.word()), "message": end.map_or(&row.test.skip, |end| &end.detail),
@@ -324,7 +314,7 @@ impl<'a> Results<'a> {
         };
         let mut cases = Vec::from_iter(self.rows.iter().map(case));
         let is_empty = self.count(Status::Skipped) == self.rows.len();
-        for (unit, examined) in self.all {
+        for (unit, examined) in &self.all {
             let of_first = examined
                 .first
                 .as_ref()
@@ -377,37 +367,65 @@ impl<'a> Results<'a> {
         all.values().for_each(|(run, flakes)| flake::keep(run, flakes));
     }
 
+    /// Writes the JUnit file, if one was asked for. What is no plain file, such as a pipe, gets only the `last` results.
+    fn write_junit(&self, is_last: bool) -> Result<()> {
+        let Some(path) = &self.suites.arguments.junit else { return Ok(()) };
+        let written = match path.symlink_metadata() {
+            Ok(file) if !file.is_file() && !is_last => Ok(()),
+            Ok(file) if !file.is_file() => std::fs::write(path, self.junit()),
+            _ => write_whole(path, &self.junit()),
+        };
+        written.with_context(|| format!("`{}` cannot be written", path.display()))
+    }
+
+    /// Prints and writes the verdicts before further runs refine them, since those may take long, or never end.
+    pub(super) fn report_so_far(&self) {
+        // The last report says if it can't be written.
+        let _ = self.write_junit(false);
+        if self.suites.host.is_some() {
+            return;
+        }
+        if self.suites.program.json() {
+            self.rows.iter().for_each(|row| println!("{}", self.json("test-so-far", row)));
+        } else if self.failures().next().is_some() {
+            for line in self.failures().map(|row| self.headline(row)).chain([self.counts()]) {
+                println!("so far: {}", harmless(&line));
+            }
+        }
+    }
+
     /// Prints and writes all that was asked for.
     pub(super) fn report(&self) -> Result<Exit> {
-        let Suites { program, arguments, host, .. } = self.suites;
+        let Suites { program, host, .. } = self.suites;
         self.keep_causes();
+        let mut written = self.write_junit(true);
         if let Some(host) = host {
             host.report(self.suites, self)?;
         } else if program.json() {
-            self.rows.iter().for_each(|row| println!("{}", self.json(row)));
+            self.rows.iter().for_each(|row| println!("{}", self.json("test", row)));
             let errors = Vec::from_iter(self.all.iter().flat_map(|(_, examined)| examined.errors.keys()));
             let [passed, flaky, broken, failed, skipped] =
                 [Status::Passed, Status::Flaky, Status::Broken, Status::Failed, Status::Skipped]
                     .map(|status| self.count(status));
             let line = json!({"v": 1, "type": "tests-finished", "seeds": self.seeds(), "not-tried": self.left(), "passed": passed,
-                "flaky": flaky, "broken": broken, "failed": failed, "skipped": skipped, "errors": errors,
-                "withheld": self.suites.project.withheld});
+                "flaky": flaky, "broken": broken, "failed": failed, "skipped": skipped, "errors": errors});
             println!("{line}");
         } else {
             println!("{}", harmless(&self.text()));
-        }
-        if let Some(path) = &arguments.junit {
-            let folder = path.parent().map_or(Ok(()), std::fs::create_dir_all);
-            folder
-                .and_then(|()| std::fs::write(path, self.junit()))
-                .with_context(|| format!("`{}` cannot be written", path.display()))?;
         }
         if std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
             self.failures().for_each(|row| {
                 eprint!("{}", github::annotation("error", None, &self.headline(row), &row.lines.join("\n")))
             });
-            github::summarize(&render::markdown::block(&harmless(&self.text())))?;
+            written = written.and(github::summarize(&render::markdown::block(&harmless(&self.text()))));
         }
-        Ok(self.exit())
+        let exit = self.exit();
+        // A failure says more than that its report is missing.
+        match written {
+            Err(error) if exit == Exit::Success => return Err(error),
+            Err(error) => eprintln!("error: {error:#}"),
+            Ok(()) => {}
+        }
+        Ok(exit)
     }
 }

@@ -18,6 +18,8 @@ use std::path::{Component, Path, PathBuf};
 const NAME: &str = "/.checkout-";
 /// Another way to `/`. It tells a file that was reached by such a name from one that was reached by its own path.
 const DETOUR: &str = "/proc/self/root";
+/// What Python and pytest leave beside the sources that they have run.
+const CACHES: [&str; 2] = ["__pycache__", ".pytest_cache"];
 
 pub(crate) struct Checkouts {
     /// Numbered from 1.
@@ -70,6 +72,12 @@ impl Checkouts {
     /// What it calls the machine's `path`, if that is in its own checkout.
     pub(crate) fn in_own(&self, path: &Path) -> Option<String> {
         self.own().filter(|own| path.starts_with(own)).and_then(|_| self.name(path))
+    }
+
+    /// Whether `path` is in a cache of the program's own checkout. A run on the host must not change a history.
+    pub(super) fn is_cached(&self, path: &str) -> bool {
+        let below = self.start.as_ref().and_then(|_| path.strip_prefix(NAME)?.strip_prefix("1/"));
+        below.is_some_and(|below| below.split('/').any(|name| CACHES.contains(&name)))
     }
 
     /// What a program calls the machine's `folder` of its `PATH`, if that is in its own checkout, or loose and the program portable.
