@@ -5,6 +5,7 @@
 
 mod clustering;
 mod durable;
+mod grammar;
 mod instance;
 mod jars;
 pub(crate) mod limits;
@@ -12,6 +13,7 @@ pub(crate) mod releases;
 mod security;
 mod sentinel;
 mod topics;
+mod variables;
 
 pub(crate) use clustering::{Clustering, Launch, Seat};
 pub use durable::Durable;
@@ -20,6 +22,7 @@ pub use instance::{Config, Instance, Login};
 pub(crate) use security::Security;
 pub use topics::Topic;
 
+use grammar::Comments;
 use sim::description::{self, products as rows};
 use sim::text::quoted;
 
@@ -186,6 +189,8 @@ pub struct Product {
     configured_port: fn(&Config) -> Option<u16>,
     /// Where its images keep their data.
     pub data_folders: &'static [&'static str],
+    /// Whether its official image declares a volume for them.
+    declares_volume: bool,
     /// The volume that its official image declares, if that isn't the first of those.
     image_volume: fn(&Config) -> Option<&'static str>,
     /// The folder that a configuration gives its data, if that isn't the volume.
@@ -205,8 +210,12 @@ pub struct Product {
     /// Where its images look for configuration, as [`Config::files`] takes it. In the entrypoint, `with_own COMMAND` gets those files
     /// as arguments, and none of the host's.
     configuration: &'static [&'static str],
+    /// The comments of those files, and of others that it reads.
+    comments: Comments,
     /// The words of a command, with what the image makes of variables.
     completed: fn(&Config, Vec<String>) -> Vec<String>,
+    /// Whether its server reads a variable itself, and not through a script of its image.
+    reads_variable: fn(&str) -> bool,
     /// The path and text of a file with which its real image prepares the login of hogwash's clients.
     pub(crate) file_in_image: Option<(&'static str, &'static str)>,
     /// Whether a health check, as a line for a shell, can run with the host's package.
@@ -264,6 +273,7 @@ impl Product {
             port: 0,
             configured_port: |_| None,
             data_folders: &[],
+            declares_volume: true,
             image_volume: |_| None,
             configured_folder: |_| None,
             own_data_folder: None,
@@ -273,7 +283,9 @@ impl Product {
             stop_signal: None,
             entrypoint,
             configuration: &[],
+            comments: Comments::SHELL,
             completed: |_, words| words,
+            reads_variable: |_| false,
             file_in_image: None,
             can_run_check: |_| true,
             fallback: |_| None,

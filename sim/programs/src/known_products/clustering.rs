@@ -292,14 +292,7 @@ impl Product {
     }
 }
 
-/// The settings in lines of the form `name = value`.
-pub(super) fn properties(text: &str) -> BTreeMap<String, String> {
-    let lines = text.lines().map(str::trim).filter(|line| !line.starts_with(['#', '!']));
-    let pairs = lines.filter_map(|line| line.split_once('='));
-    pairs.map(|(name, value)| (name.trim().to_owned(), value.trim().to_owned())).collect()
-}
-
-/// `settings` as such lines.
+/// `settings` as the lines of Java's properties.
 pub(super) fn lines(settings: &BTreeMap<String, String>) -> String {
     Vec::from_iter(
         settings.iter().map(|(name, value)| format!("{name}={}\n", value.trim().replace('\n', " "))),

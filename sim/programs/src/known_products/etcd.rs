@@ -2,6 +2,7 @@
 
 use super::limits::Effect;
 use super::{Clustering, Config, Kind, Launch, Product, Protocol, Seat, Security};
+use serde_json::Value;
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/bin/etcd",
@@ -9,6 +10,11 @@ pub(super) const PRODUCT: Product = Product {
     port: 2379,
     configured_port: |config| client_url(config)?.rsplit(':').next()?.trim_end_matches('/').parse().ok(),
     data_folders: &["/etcd-data", "/var/lib/etcd", "/bitnami/etcd", "/data"],
+    declares_volume: false,
+    configured_folder: |config| option(config, "data-dir"),
+    reads_variable: |name| {
+        name.strip_prefix("ETCD_").is_some_and(|name| !OF_BITNAMI.iter().any(|start| name.starts_with(start)))
+    },
     // The host may lack `etcdctl`.
     can_run_check: |check| !check.contains("etcd"),
     version: &["etcd", "--version"],
@@ -17,6 +23,18 @@ pub(super) const PRODUCT: Product = Product {
     is_only_in_clusters: true,
     ..Product::new(&super::rows::etcd::ROW, Kind::Store, Protocol::Own("etcd"), "")
 };
+
+/// How the variables of Bitnami's scripts begin, after `ETCD_`.
+const OF_BITNAMI: [&str; 8] = [
+    "ROOT_PASSWORD",
+    "DISASTER_RECOVERY",
+    "START_FROM_SNAPSHOT",
+    "INIT_SNAPSHOT",
+    "SNAPSHOTS_DIR",
+    "ON_K8S",
+    "CLUSTER_DOMAIN",
+    "DISABLE_",
+];
 
 const CLUSTERING: Clustering = Clustering {
     scripts: &["/etcd/run.sh"],
@@ -41,18 +59,26 @@ fn variable(flag: &str) -> String {
 
 /// The configuration file, beside which etcd ignores flags and variables.
 fn file(config: &Config) -> Option<String> {
-    config.flag("--config-file").or_else(|| config.variable("ETCD_CONFIG_FILE").map(str::to_owned))
+    config.go_flag(&["config-file"]).or_else(|| config.variable("ETCD_CONFIG_FILE").map(str::to_owned))
 }
 
 /// The value of the option `name`, from wherever etcd takes it.
 fn option(config: &Config, name: &str) -> Option<String> {
-    if let Some(path) = file(config) {
-        let value =
-            |line: &str| Some(line.strip_prefix(name)?.strip_prefix(':')?.trim().replace(['"', '\''], ""));
-        return config.read(&path)?.lines().find_map(value);
-    }
-    let flag = ["--", "-"].into_iter().find_map(|dashes| config.flag(&format!("{dashes}{name}")));
-    flag.or_else(|| config.variable(&variable(name)).map(str::to_owned))
+    let Some(path) = file(config) else {
+        return config.go_flag(&[name]).or_else(|| config.variable(&variable(name)).map(str::to_owned));
+    };
+    // A file has the options for TLS in two sections.
+    let keys = match name.strip_prefix("peer-") {
+        _ if !name.ends_with("-file") => vec![name],
+        Some(name) => vec!["peer-transport-security", name],
+        None => vec!["client-transport-security", name],
+    };
+    let root: Value = yaml_serde::from_str(&config.read(&path)?).ok()?;
+    // etcd reads it as JSON, in whose keys Go ignores the case.
+    let value = keys.iter().try_fold(&root, |section, key| {
+        Some(section.as_object()?.iter().rfind(|(own, _)| own.eq_ignore_ascii_case(key))?.1)
+    })?;
+    (!value.is_null()).then(|| value.as_str().map_or_else(|| value.to_string(), str::to_owned))
 }
 
 /// The URL at which clients of other hosts reach it, at best one without TLS.
@@ -68,16 +94,7 @@ fn root_password(config: &Config) -> Option<String> {
 }
 
 fn security(config: &Config) -> Security {
-    // A file has the same options in two sections.
-    let of_file = |name: &str| {
-        let text = config.read(&file(config)?)?;
-        let mut section =
-            text.lines().skip_while(|line| !line.starts_with("client-transport-security")).skip(1);
-        let line = section
-            .find(|line| line.trim_start().starts_with(name) || line.starts_with(char::is_alphabetic))?;
-        Some(line.trim().strip_prefix(name)?.strip_prefix(':')?.trim().replace(['"', '\''], ""))
-    };
-    let value = |name: &str| option(config, name).or_else(|| of_file(name)).filter(|value| !value.is_empty());
+    let value = |name: &str| option(config, name).filter(|value| !value.is_empty());
     let own = ["cert-file", "key-file", "trusted-ca-file"];
     let names = own.map(str::to_owned).into_iter().chain(own.map(|name| format!("peer-{name}")));
     Security {

@@ -1,6 +1,6 @@
 //! A product as one service configures it.
 
-use super::{Kind, Product, Protocol, file_name};
+use super::{Comments, Kind, Product, Protocol, file_name};
 use crate::command::{Target, volumes, words};
 use crate::keys::{DIGEST, ENTRYPOINT};
 use images::Image;
@@ -82,7 +82,7 @@ impl Config {
         places.iter().flat_map(at).filter(|path| self.read(path).is_some()).collect()
     }
 
-    /// All that it is told: its command, its variables, and the small files among its texts and volumes.
+    /// All that it is told, without comments: its command, its variables, and the small files among its texts and volumes.
     pub fn told(&self) -> String {
         let within = |source: &PathBuf| {
             let entries = std::fs::read_dir(source).into_iter().flatten().flatten();
@@ -91,13 +91,21 @@ impl Config {
         let is_small =
             |file: &PathBuf| file.metadata().is_ok_and(|it| it.is_file() && it.len() < TOLD_BYTES_MAX);
         let files = self.volumes.iter().flat_map(|(source, _)| within(source)).filter(is_small);
-        let texts =
-            Vec::from_iter(files.filter_map(|file| text_of(&file)).chain(self.texts.values().cloned()));
-        let lines =
-            texts.iter().flat_map(|text| text.lines()).filter(|line| !line.trim_start().starts_with('#'));
+        let files = files.filter_map(|file| Some((file.display().to_string(), text_of(&file)?)));
+        let product = Instance::clustered(self.clone()).map(|instance| instance.product);
+        let product = product.or_else(|| Product::find(&self.reference));
+        let product = product.or_else(|| Product::of_program(self.command.first()?));
+        let texts = files.chain(self.texts.clone()).map(|(path, text)| {
+            let is_script = path.ends_with(".sh") || text.starts_with("#!/");
+            product.filter(|_| !is_script).map_or(Comments::SHELL, |product| product.comments).removed(&text)
+        });
+        let of_word = |word: &String| match self.script() == Some(word.as_str()) {
+            true => Comments::SHELL.removed(word),
+            false => word.clone(),
+        };
+        let command = Vec::from_iter(self.command.iter().map(of_word)).join(" ");
         let variables = self.environment.iter().map(|(name, value)| format!("{name}={value}"));
-        Vec::from_iter([self.command.join(" ")].into_iter().chain(variables).chain(lines.map(str::to_owned)))
-            .join("\n")
+        Vec::from_iter([command].into_iter().chain(variables).chain(texts)).join("\n")
     }
 
     /// The script of a command such as `sh -c SCRIPT`.
@@ -126,13 +134,19 @@ impl Config {
         words(script).unwrap_or_default().into_iter().map(expanded).collect()
     }
 
-    /// The last value of a flag, given as `NAME value` or `NAME=value`.
-    pub(super) fn flag(&self, name: &str) -> Option<String> {
+    /// The last value of a flag that has these `names`, given as `NAME value` or `NAME=value`.
+    pub(super) fn flag(&self, names: &[impl AsRef<str>]) -> Option<String> {
         let words = self.words();
-        words.iter().enumerate().rev().find_map(|(index, word)| match word.strip_prefix(name)? {
+        let value = |index: usize, name: &str| match words[index].strip_prefix(name)? {
             "" => words.get(index + 1).cloned(),
             rest => rest.strip_prefix('=').map(str::to_owned),
-        })
+        };
+        (0..words.len()).rev().find_map(|index| names.iter().find_map(|name| value(index, name.as_ref())))
+    }
+
+    /// The same for a program in Go, which takes each of these `names` with one dash or two.
+    pub(super) fn go_flag(&self, names: &[&str]) -> Option<String> {
+        self.flag(&Vec::from_iter(names.iter().flat_map(|name| [format!("--{name}"), format!("-{name}")])))
     }
 
     /// Whether the command has one of the flags `names`.
@@ -256,7 +270,7 @@ impl Instance {
                 folder.strip_prefix("/bitnami").is_some_and(|name| config.reference.contains(name))
             });
         }
-        (product.image_volume)(config).or(folders.next())
+        (product.image_volume)(config).or(folders.next()).filter(|_| product.declares_volume)
     }
 
     /// Where it keeps its data when it runs from its image.

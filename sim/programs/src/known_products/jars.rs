@@ -171,7 +171,8 @@ pub(super) fn user(text: &str, section: &str) -> Option<(String, String)> {
         let head = part.split('{').next().unwrap_or_default().trim_end();
         head.rsplit(|sign: char| !sign.is_alphanumeric()).next() == Some(section)
     };
-    let own = text.split('}').find(is_it).unwrap_or(text);
+    let text = super::grammar::lines::jaas(text);
+    let own = text.split('}').find(is_it).unwrap_or(&text);
     let words = crate::words(&own.replace(';', " ").replace(" =", "=").replace("= ", "="))?;
     let pairs = Vec::from_iter(words.iter().filter_map(|word| word.split_once('=')));
     let value = |name: &str| pairs.iter().find(|(own, _)| *own == name).map(|(_, value)| *value);

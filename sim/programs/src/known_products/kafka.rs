@@ -2,16 +2,18 @@
 
 mod vendors;
 
-use super::clustering::{lines, properties};
+use super::clustering::lines;
+use super::grammar::lines::properties;
 use super::jars::{self, Jars};
 use super::limits::{Effect, numbers};
-use super::{Clustering, Config, Kind, Launch, Login, Product, Protocol, Seat, Security};
+use super::{Clustering, Comments, Config, Kind, Launch, Login, Product, Protocol, Seat, Security};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 pub(super) const PRODUCT: Product = Product {
     port: 9092,
     configured_port,
+    comments: Comments::PROPERTIES,
     security,
     data_folders: &[
         "/var/lib/kafka",
@@ -20,6 +22,11 @@ pub(super) const PRODUCT: Product = Product {
         "/tmp/kraft-combined-logs",
         "/tmp/kafka-logs",
     ],
+    image_volume: |config| config.reference.contains("wurstmeister").then_some("/kafka"),
+    configured_folder: |config| {
+        let settings = settings(config);
+        Some(settings.get("log.dirs").or(settings.get("log.dir"))?.split(',').next()?.trim().to_owned())
+    },
     is_database: true,
     // They call the image's tools.
     can_run_check: |_| false,
@@ -132,14 +139,15 @@ fn list<'a>(settings: &'a Settings, key: &str) -> impl Iterator<Item = &'a str> 
     settings.get(key).map_or("", String::as_str).split(',').map(str::trim)
 }
 
-/// That of the listener with this `name`, such as `SASL_SSL`.
-fn protocol<'a>(settings: &'a Settings, name: &'a str) -> &'a str {
-    let mut pairs = list(settings, "listener.security.protocol.map");
-    pairs.find_map(|pair| pair.strip_prefix(name)?.strip_prefix(':')).unwrap_or(name).trim()
+/// That of the listener with this `name`, such as `SASL_SSL`. The case of neither counts.
+fn protocol(settings: &Settings, name: &str) -> String {
+    let mut pairs = list(settings, "listener.security.protocol.map").filter_map(|pair| pair.split_once(':'));
+    let own = pairs.find(|(own, _)| own.trim().eq_ignore_ascii_case(name));
+    own.map_or(name, |(_, protocol)| protocol).trim().to_ascii_uppercase()
 }
 
 fn is_for_controllers(settings: &Settings, name: &str) -> bool {
-    list(settings, "controller.listener.names").any(|other| other == name)
+    list(settings, "controller.listener.names").any(|other| other.eq_ignore_ascii_case(name))
 }
 
 /// The listener for clients: at best one without TLS and login, and with a host that they reach. It has the port that it opens.
@@ -155,7 +163,7 @@ fn for_clients(settings: &Settings) -> Option<Listener<'_>> {
         advertised.iter().copied().chain(unadvertised).filter(|one| !is_for_controllers(settings, one.name));
     let best = all.min_by_key(|one| (protocol(settings, one.name) != "PLAINTEXT", !one.is_reachable()))?;
     Some(Listener {
-        port: opened.iter().find(|one| one.name == best.name).map_or(best.port, |one| one.port),
+        port: opened.iter().find(|one| one.name.eq_ignore_ascii_case(best.name)).map_or(best.port, |one| one.port),
         ..best
     })
 }
@@ -197,11 +205,11 @@ fn security(config: &Config) -> Security {
     let mut security = Security {
         is_tls: protocol.ends_with("SSL"),
         // With SASL, only the listener's own setting asks for one.
-        needs_certificate: match protocol {
+        needs_certificate: match &*protocol {
             "SSL" => value("ssl.client.auth"),
             _ => settings.get(&format!("listener.name.{own}.ssl.client.auth")).cloned(),
         }
-        .is_some_and(|mode| mode == "required"),
+        .is_some_and(|mode| mode.eq_ignore_ascii_case("required")),
         files: vendors::files(config, &settings).into_iter().chain(stores).chain(jaas.clone()).collect(),
         keystore: keystore.map(|path| [path, store_password, key_password]),
         ..Security::default()

@@ -1,6 +1,7 @@
 //! MariaDB, which also stands in for MySQL.
 
-use super::{Config, DurableFlags, Kind, Login, Passwords, Product, Protocol};
+use super::grammar::lines::{self, Pairs};
+use super::{Comments, Config, DurableFlags, Kind, Login, Passwords, Product, Protocol};
 
 /// Each user may change its own password, and end its own sessions. One of them may end by itself meanwhile.
 const ROTATION: &str = r#"port=$1 cli=$(command -v mariadb || command -v mysql)
@@ -19,7 +20,8 @@ pub(super) const PRODUCT: Product = Product {
     program: "/usr/sbin/mariadbd",
     package: "mariadb-server",
     port: 3306,
-    configured_port,
+    configured_port: |config| lines::last(&options(config), "port")?.parse().ok(),
+    comments: Comments::MYSQL,
     configuration: &[
         "/etc/my.cnf",
         "/etc/my.cnf.d/*.cnf",
@@ -32,7 +34,7 @@ pub(super) const PRODUCT: Product = Product {
         "/opt/bitnami/mysql/conf/my_custom.cnf",
     ],
     data_folders: &["/var/lib/mysql", "/bitnami/mariadb", "/bitnami/mysql"],
-    configured_folder: |config| config.flag("--datadir"),
+    configured_folder: |config| lines::last(&options(config), "datadir"),
     own_data_folder: Some("/mysql-data"),
     is_database: true,
     file_in_image: Some((
@@ -46,7 +48,7 @@ pub(super) const PRODUCT: Product = Product {
     durable_flags: Some(DurableFlags {
         flags: "--innodb-flush-log-at-trx-commit=1",
         are_needed: |config| {
-            config.mentions("flush") || options(config).iter().any(|(name, _)| name.contains("flush"))
+            lines::last(&options(config), "innodb_flush_log_at_trx_commit").is_some_and(|mode| mode != "1")
         },
     }),
     titles: &["MySQL", "MariaDB"],
@@ -66,23 +68,18 @@ fn accounts(config: &Config) -> Vec<Login> {
     own.into_iter().chain(login("root".to_owned(), "ROOT_PASSWORD")).collect()
 }
 
-fn configured_port(config: &Config) -> Option<u16> {
-    let in_files = || options(config).into_iter().rfind(|(name, _)| name == "port").map(|(_, value)| value);
-    config.flag("--port").or_else(|| config.flag("-P")).or_else(in_files)?.parse().ok()
-}
-
-/// The names and values that its files set for the server, in order.
-fn options(config: &Config) -> Vec<(String, String)> {
-    let (mut options, mut is_own) = (Vec::new(), false);
-    for text in config.files(PRODUCT.configuration).iter().filter_map(|path| config.read(path)) {
-        for line in text.lines().filter_map(|line| line.split('#').next()).map(str::trim) {
-            if line.starts_with('[') {
-                is_own =
-                    ["[mysqld]", "[server]", "[mariadb]", "[mariadbd]", "[client-server]"].contains(&line);
-            } else if let Some((name, value)) = line.split_once('=').filter(|_| is_own) {
-                options.push((name.trim().to_owned(), value.trim().to_owned()));
-            }
-        }
-    }
-    options
+/// The options that its files and then its flags set for the server.
+fn options(config: &Config) -> Pairs {
+    let files = match config.flag(&["--defaults-file"]) {
+        Some(only) => vec![only],
+        None => config.files(PRODUCT.configuration),
+    };
+    let files = files.into_iter().chain(config.flag(&["--defaults-extra-file"]));
+    let words = config.words();
+    let flags = words.iter().enumerate().filter_map(|(index, word)| {
+        let flag = if word == "-P" { "port" } else { word.strip_prefix("--")? };
+        let next = words.get(index + 1).filter(|next| !flag.contains('=') && !next.starts_with('-'));
+        Some(lines::mysql_option(&next.map_or(flag.to_owned(), |value| format!("{flag}={value}"))))
+    });
+    files.flat_map(|path| lines::mysql(config, &path, 0)).chain(flags).collect()
 }

@@ -6,7 +6,7 @@ pub(super) const PRODUCT: Product = Product {
     program: "/usr/bin/memcached",
     package: "memcached",
     port: 11_211,
-    configured_port: |config| config.flag("--port").or_else(|| config.flag("-p"))?.parse().ok(),
+    configured_port: |config| config.flag(&["--port", "-p"])?.parse().ok(),
     version: &["memcached", "-V"],
     fails_over: false,
     ..Product::new(

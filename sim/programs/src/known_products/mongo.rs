@@ -7,9 +7,9 @@ pub(super) const PRODUCT: Product = Product {
     package: "mongodb-org-server",
     package_source: Some("MongoDB's own repository has it, and conda-forge as `mongodb`"),
     port: 27_017,
-    configured_port: |config| config.flag("--port")?.parse().ok(),
+    configured_port: |config| config.flag(&["--port"])?.parse().ok(),
     data_folders: &["/data/db"],
-    configured_folder: |config| config.flag("--dbpath"),
+    configured_folder: |config| config.flag(&["--dbpath"]),
     // Its shell is a package of its own. A check that starts the replica set can't be left out.
     can_run_check: |check| !check.contains("mongo") || check.contains("rs.initiate"),
     login,

@@ -1,15 +1,23 @@
 //! NATS, with JetStream.
 
 use super::clustering::{Cure, is_yes};
+use super::grammar::nats::{Document, Value};
 use super::topics::{Topic, number};
-use super::{Clustering, Config, Durable, Kind, Launch, Login, Product, Protocol, Seat, Security};
+use super::{Clustering, Comments, Config, Durable, Kind, Launch, Login, Product, Protocol, Seat, Security};
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/sbin/nats-server",
     package: "nats-server",
     port: 4222,
     configured_port,
+    comments: Comments::NATS,
     data_folders: &["/data", "/bitnami/nats"],
+    declares_volume: false,
+    configured_folder: |config| {
+        let config = with_flags(config);
+        let keys = ["jetstream.store_dir", "jetstream.storedir", "jetstream.store", "store_dir", "storedir"];
+        config.go_flag(&["store_dir", "sd"]).or_else(|| settings(&config).text(&keys))
+    },
     // Images have BusyBox's `wget`, and the host may not.
     can_run_check: |check| !check.contains("wget"),
     titles: &["NATS"],
@@ -38,95 +46,59 @@ fn with_flags(config: &Config) -> Config {
     Config { command: own.chain(extra.unwrap_or_default()).collect(), ..config.clone() }
 }
 
-/// Go takes each flag with one dash or two.
-fn flag(config: &Config, names: &[&str]) -> Option<String> {
-    names
-        .iter()
-        .flat_map(|name| [format!("--{name}"), format!("-{name}")])
-        .find_map(|name| config.flag(&name))
+fn path(config: &Config) -> Option<String> {
+    config.go_flag(&["config", "c"]).or(config.command.is_empty().then(|| SHIPPED[2].to_owned()))
 }
 
 fn file(config: &Config) -> Option<String> {
-    config.read(&flag(config, &["config", "c"]).or(config.command.is_empty().then(|| SHIPPED[2].to_owned()))?)
+    config.read(&path(config)?)
 }
 
-/// All values of the configuration file in their order, each after the names of its blocks and its key, with dots between them.
-fn settings(config: &Config) -> Vec<(String, String)> {
-    let text = file(config).unwrap_or_default();
-    let lines = text.lines().filter(|line| !line.trim_start().starts_with(['#', '/']));
-    let mut text = Vec::from_iter(lines).join("\n");
-    for sign in ["{", "}", "[", "]"] {
-        text = text.replace(sign, &format!(" {sign} "));
-    }
-    let is_apart = |sign: char| sign.is_whitespace() || ",=".contains(sign);
-    let words = Vec::from_iter(text.split(is_apart).filter(|word| !matches!(*word, "" | ":")));
-    let bare = |word: &str| word.trim_matches(['"', '\'', ':']).to_owned();
-    let (mut blocks, mut all) = (Vec::new(), Vec::new());
-    for (at, word) in words.iter().enumerate() {
-        let (name, rest) = word.split_once(':').unwrap_or((word, ""));
-        match *word {
-            "{" | "[" => {
-                blocks.push(words[..at].last().filter(|it| !"{}[]".contains(**it)).map(|it| bare(it)))
-            }
-            "}" | "]" => _ = blocks.pop(),
-            _ => {
-                let value = bare(if rest.is_empty() { words.get(at + 1).unwrap_or(&"") } else { rest });
-                let variable = value.strip_prefix('$').and_then(|name| config.variable(name));
-                let path = Vec::from_iter(blocks.iter().flatten().cloned().chain([bare(name)])).join(".");
-                all.push((path, variable.map_or(value.clone(), str::to_owned)));
-            }
-        }
-    }
-    all
+fn document(config: &Config) -> Option<Document> {
+    Document::read(config, &path(config)?)
 }
 
-/// The first value at `path`, such as `tls.verify`.
-fn setting(config: &Config, path: &str) -> Option<String> {
-    settings(config).into_iter().find(|(own, _)| own == path).map(|(_, value)| value)
+/// All that its configuration file says.
+fn settings(config: &Config) -> Value {
+    document(config).map_or(Value::Block(Vec::new(), 0), |document| document.root)
+}
+
+fn is_on(word: &str) -> bool {
+    is_yes(word) || ["on", "enable", "enabled"].iter().any(|own| own.eq_ignore_ascii_case(word))
 }
 
 /// The first user whose password is written out, and who isn't one of the system's account, which has no JetStream.
-fn first_user(config: &Config) -> Option<(String, String)> {
-    let (all, system) = (settings(config), setting(config, "system_account").unwrap_or("$SYS".to_owned()));
-    let is_open = |path: &str| {
-        path.starts_with("authorization.")
-            || path.starts_with("accounts.") && !path.starts_with(&format!("accounts.{system}."))
-    };
-    let logins = all.iter().filter(|(path, _)| is_open(path)).filter_map(|(path, value)| {
-        let key = path.rsplit('.').next()?;
-        ["user", "username", "password", "pass"]
-            .contains(&key)
-            .then(|| (key.starts_with("user"), value.clone()))
-    });
-    Vec::from_iter(logins).chunks(2).find_map(|pair| match pair {
-        [(true, user), (false, password)] | [(false, password), (true, user)]
-            if !password.starts_with("$2") =>
-        {
-            Some((user.clone(), password.clone()))
-        }
-        _ => None,
+fn first_user(settings: &Value) -> Option<(String, String)> {
+    let system = settings.text(&["system_account", "system"]).unwrap_or("$SYS".to_owned());
+    let accounts = settings.get("accounts").map_or(&[][..], Value::entries);
+    let accounts = accounts.iter().filter(|(name, _)| *name != system).map(|(_, account)| account);
+    let blocks = settings.get("authorization").into_iter().chain(accounts);
+    let mut users = blocks.flat_map(|block| [block].into_iter().chain(block.get("users").map_or(&[][..], Value::items)));
+    users.find_map(|user| {
+        let password = user.text(&["password", "pass"]).filter(|password| !password.starts_with("$2"));
+        user.text(&["user", "username"]).zip(password)
     })
 }
 
 fn security(config: &Config) -> Security {
     let config = &with_flags(config);
-    let is_on = |path: &str| setting(config, path).is_some_and(|value| is_yes(&value));
-    let of_flags = ["tlscert", "tlskey", "tlscacert"].into_iter().filter_map(|name| flag(config, &[name]));
+    let settings = settings(config);
+    let (flag, setting) = (|name: &str| config.go_flag(&[name]), |path: &str| settings.text(&[path]));
+    let has = |path: &str| setting(path).is_some_and(|value| is_on(&value));
+    let of_flags = ["tlscert", "tlskey", "tlscacert"].into_iter().filter_map(flag);
     let keys = ["tls", "cluster.tls"]
         .map(|block| ["cert_file", "key_file", "ca_file"].map(|key| format!("{block}.{key}")));
-    let token = flag(config, &["auth"]).or_else(|| setting(config, "authorization.token"));
-    let has_default = setting(config, "no_auth_user").is_some();
-    let login = flag(config, &["user"])
-        .zip(flag(config, &["pass"]))
-        .or_else(|| first_user(config).filter(|_| !has_default));
+    let token = flag("auth").or_else(|| setting("authorization.token"));
+    let has_default = setting("no_auth_user").is_some();
+    let login = flag("user").zip(flag("pass")).or_else(|| first_user(&settings).filter(|_| !has_default));
     let (user, password) = login.unwrap_or((String::new(), token.unwrap_or_default()));
     Security {
-        is_tls: flag(config, &["tlscert"]).or_else(|| setting(config, "tls.cert_file")).is_some(),
-        is_handshake_first: is_on("tls.handshake_first"),
+        is_tls: flag("tlscert").or_else(|| setting("tls.cert_file")).is_some(),
+        is_handshake_first: has("tls.handshake_first"),
         needs_certificate: config.has_flag(&["--tlsverify", "-tlsverify"])
-            || is_on("tls.verify")
-            || is_on("tls.verify_and_map"),
-        files: of_flags.chain(keys.iter().flatten().filter_map(|path| setting(config, path))).collect(),
+            || has("tls.verify")
+            || has("tls.verify_and_map"),
+        files: of_flags.chain(keys.iter().flatten().filter_map(|path| setting(path))).collect(),
         user,
         password,
         ..Security::default()
@@ -135,14 +107,12 @@ fn security(config: &Config) -> Security {
 
 fn configured_port(config: &Config) -> Option<u16> {
     let config = with_flags(config);
-    let of_file = || ["port", "listen"].iter().find_map(|key| setting(&config, key));
-    flag(&config, &["port", "p"]).or_else(of_file)?.rsplit(':').next()?.parse().ok()
+    let of_file = || settings(&config).text(&["port", "listen"]);
+    config.go_flag(&["port", "p"]).or_else(of_file)?.rsplit(':').next()?.parse().ok()
 }
 
 fn syncs(config: &Config) -> bool {
-    let config = with_flags(config);
-    let interval =
-        ["jetstream.sync_interval", "jetstream.sync"].iter().find_map(|path| setting(&config, path));
+    let interval = settings(&with_flags(config)).text(&["jetstream.sync_interval", "jetstream.sync"]);
     interval.is_some_and(|interval| interval.eq_ignore_ascii_case("always"))
 }
 
@@ -167,7 +137,7 @@ fn durable(config: &Config, version: Option<&str>) -> Cure {
         None if own.command.is_empty() => format!("jetstream {{\n{TITLE}\nstore_dir: /data\n}}\n"),
         None => format!("jetstream {{\n{TITLE}\n}}\n"),
         Some(text) => {
-            match with_line(&text, TITLE).filter(|_| !text.contains("include ") && !text.contains("sync")) {
+            match document(&own).and_then(|document| with_line(&text, &document, TITLE)) {
                 Some(text) => text,
                 None => {
                     return untried(
@@ -184,15 +154,18 @@ fn durable(config: &Config, version: Option<&str>) -> Cure {
     Some(Ok(Durable { title: TITLE, appended: vec![("texts", texts), ("run", format!("--config {COPY}"))] }))
 }
 
-/// The configuration `text` with `line` in its block `jetstream`; `None` if it enables that without a block.
-fn with_line(text: &str, line: &str) -> Option<String> {
-    let is_comment =
-        |at: usize| text[..at].rsplit('\n').next().is_some_and(|before| before.contains(['#', '/']));
-    let Some((at, name)) = text.match_indices("jetstream").find(|(at, _)| !is_comment(*at)) else {
-        return Some(format!("{text}\njetstream {{\n{line}\n}}\n"));
-    };
-    let rest = text[at + name.len()..].trim_start_matches(['"', ':', '=', ' ', '\t']).strip_prefix('{')?;
-    Some(format!("{}\n{line}\n{rest}", &text[..text.len() - rest.len()]))
+/// The configuration `text` with `line` at the end of its block `jetstream`. `None` if it enables that without a block, has
+/// the setting under its other name, or includes files, which a copy wouldn't find.
+fn with_line(text: &str, Document { root, includes }: &Document, line: &str) -> Option<String> {
+    match root.get("jetstream") {
+        _ if !includes.is_empty() || root.get("jetstream.sync").is_some() => None,
+        None => Some(format!("{text}\njetstream {{\n{line}\n}}\n")),
+        Some(Value::Block(_, rest)) => {
+            let (start, end) = text.split_at(text.len() - rest);
+            Some(format!("{start}\n{line}\n{end}"))
+        }
+        Some(_) => None,
+    }
 }
 
 fn topic(words: &[&str]) -> Option<Topic> {
@@ -203,7 +176,14 @@ fn topic(words: &[&str]) -> Option<Topic> {
 }
 
 fn has_jetstream(config: &Config) -> bool {
-    config.has_flag(&["-js", "--js", "-jetstream", "--jetstream"]) || config.told().contains("jetstream")
+    let in_file = match document(config).filter(|document| !document.includes.contains(&false)) {
+        Some(Document { root, .. }) => root.get("jetstream").is_some_and(|_| {
+            root.text(&["jetstream", "jetstream.enabled", "jetstream.enable"]).is_none_or(|word| is_on(&word))
+        }),
+        // A script writes the file.
+        None => config.told().contains("jetstream"),
+    };
+    in_file || config.has_flag(&["-js", "--js", "-jetstream", "--jetstream"])
 }
 
 fn client(config: &Config) -> Result<Option<Login>, String> {
@@ -222,7 +202,7 @@ fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {
     let words = ["nats-server".to_owned()].into_iter().chain(config.command.clone()).collect();
     let mut launch = Launch { words, ..Launch::default() };
     let has_file = file(&config).is_some();
-    match flag(&config, &["config", "c"]) {
+    match config.go_flag(&["config", "c"]) {
         Some(path) if !has_file && SHIPPED.contains(&&*path) => {
             _ = launch.texts.insert(path, "port: 4222\n".to_owned())
         }
@@ -235,8 +215,8 @@ fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {
     }
     let is_wanted = seat.is_open() || config.variable("NATS_ENABLE_CLUSTER").is_some_and(is_yes);
     if is_wanted
-        && file(&config).is_none_or(|text| !text.contains("cluster"))
-        && flag(&config, &["cluster", "routes"]).is_none()
+        && settings(&config).get("cluster").is_none()
+        && config.go_flag(&["cluster", "routes"]).is_none()
     {
         for (names, value) in [
             (&["server_name", "name", "n"][..], seat.host().to_owned()),
@@ -244,7 +224,7 @@ fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {
             (&["cluster"], "nats://0.0.0.0:6222".to_owned()),
             (&["routes"], seat.list(|_, host| format!("nats://{host}:6222"))),
         ] {
-            if flag(&config, names).is_none() {
+            if config.go_flag(names).is_none() {
                 launch.add_flag(&format!("--{}", names[0]), &value);
             }
         }

@@ -1,6 +1,8 @@
 //! PgBouncer, the connection pool for PostgreSQL. It has no official image: the variables are those of edoburu's and Bitnami's.
 
-use super::{Config, Kind, Product, Protocol};
+use super::grammar::lines::{self, Pairs};
+use super::{Comments, Config, Kind, Product, Protocol};
+use std::collections::BTreeMap;
 
 /// Where the images look for a configuration of the user's own. The entrypoint has the same list.
 const FILES: [&str; 3] = [
@@ -14,6 +16,7 @@ pub(super) const PRODUCT: Product = Product {
     package: "pgbouncer",
     port: 6432,
     configured_port,
+    comments: Comments::PGBOUNCER,
     user: Some(65_534),
     // It refuses connections with `PGOPTIONS`.
     client_timeouts: Some("PGCONNECT_TIMEOUT=2"),
@@ -28,22 +31,26 @@ pub(super) const PRODUCT: Product = Product {
     )
 };
 
-/// The value of `name` in the user's own file, if there is such a file.
-fn in_file(config: &Config, name: &str) -> Option<String> {
+/// The sections of the user's own file, if there is such a file.
+fn file(config: &Config) -> Option<BTreeMap<String, Pairs>> {
     let named = config.command.iter().map(String::as_str).filter(|word| word.ends_with(".ini"));
-    let text = named.chain(FILES).find_map(|path| config.read(path))?;
-    let mut settings = text.lines().filter_map(|line| line.split_once('='));
-    Some(settings.find(|(own, _)| own.trim() == name).unwrap_or_default().1.trim().to_owned())
+    Some(lines::pgbouncer(config, named.chain(FILES).find(|path| config.read(path).is_some())?))
 }
 
 pub(super) fn pools_transactions(config: &Config) -> bool {
-    let of_variable = || config.variable("POOL_MODE").or(config.variable("PGBOUNCER_POOL_MODE"));
-    matches!(in_file(config, "pool_mode").as_deref().or_else(of_variable), Some("transaction" | "statement"))
+    let is_short = |mode: &str| ["transaction", "statement"].iter().any(|own| own.eq_ignore_ascii_case(mode));
+    let Some(mut sections) = file(config) else {
+        return config.variable("POOL_MODE").or(config.variable("PGBOUNCER_POOL_MODE")).is_some_and(is_short);
+    };
+    let usual = lines::last(&sections.remove("pgbouncer").unwrap_or_default(), "pool_mode");
+    // A database or a user may have its own.
+    let options = sections.values().flatten().flat_map(|(_, options)| options.split_whitespace());
+    options.filter_map(|option| option.strip_prefix("pool_mode=")).chain(usual.as_deref()).any(is_short)
 }
 
 fn configured_port(config: &Config) -> Option<u16> {
-    if let Some(port) = in_file(config, "listen_port") {
-        return port.parse().ok();
+    if let Some(sections) = file(config) {
+        return lines::last(sections.get("pgbouncer")?, "listen_port")?.parse().ok();
     }
     let first = |names: &[&str]| names.iter().find_map(|name| config.variable(name));
     let of_edoburu = first(&["DB_HOST", "DATABASE_URL", "DATABASE_URLS"]).map(|_| "5432");

@@ -1,8 +1,9 @@
 //! RabbitMQ.
 
+use super::grammar::lines;
 use super::limits::Effect;
 use super::releases::is_named;
-use super::{Clustering, Config, Kind, Launch, Login, Product, Protocol, Seat, Security};
+use super::{Clustering, Comments, Config, Kind, Launch, Login, Product, Protocol, Seat, Security};
 use std::collections::BTreeMap;
 use std::fs::DirEntry;
 use std::path::{Path, PathBuf};
@@ -12,6 +13,7 @@ pub(super) const PRODUCT: Product = Product {
     package: "rabbitmq-server",
     port: 5672,
     configured_port,
+    comments: Comments::RABBITMQ,
     security,
     data_folders: &["/var/lib/rabbitmq"],
     own_data_folder: Some("/rabbitmq"),
@@ -121,8 +123,7 @@ fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {
 }
 
 fn settings(config: &Config) -> BTreeMap<String, String> {
-    let files = config.files(PRODUCT.configuration).into_iter().filter_map(|path| config.read(&path));
-    super::clustering::properties(&Vec::from_iter(files).join("\n"))
+    config.files(PRODUCT.configuration).iter().flat_map(|path| lines::rabbitmq(config, path)).collect()
 }
 
 fn has_only_tls(settings: &BTreeMap<String, String>) -> bool {

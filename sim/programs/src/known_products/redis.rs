@@ -1,6 +1,7 @@
 //! Redis, and Valkey.
 
-use super::{Config, DurableFlags, Fork, Kind, Login, Passwords, Product, Protocol, Security, file_name};
+use super::grammar::lines::{self, Pairs};
+use super::{Comments, Config, DurableFlags, Fork, Kind, Login, Passwords, Product, Protocol, Security, file_name};
 
 /// The second password is the judge's own.
 const ROTATION: &str = r#"port=$1 cli=$(command -v redis-cli || command -v valkey-cli)
@@ -26,6 +27,7 @@ pub(super) const PRODUCT: Product = Product {
     data_folders: &["/data", "/bitnami/redis", "/bitnami/valkey"],
     configured_folder: |config| directive(config, "dir").filter(|folder| folder.starts_with('/')),
     own_data_folder: Some("/data"),
+    comments: Comments::REDIS,
     completed,
     login,
     is_cache: |config| is_set_to(config, "save", "") && !is_set_to(config, "appendonly", "yes"),
@@ -58,7 +60,7 @@ fn manages_failover(config: &Config) -> bool {
     let scripts = words.iter().filter(|word| word.ends_with(".sh")).filter_map(|path| config.read(path));
     let own = config.script().map_or(words.join(" "), str::to_owned);
     let text = Vec::from_iter(scripts.chain([own])).join("\n").replace("\\\n", " ");
-    let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+    let lines = Comments::SHELL.lines(&text);
     let modes = Vec::from_iter(lines.flat_map(|line| line.split([';', '&'])).filter_map(is_sentinel));
     if modes.contains(&true) && modes.contains(&false) {
         // A script for both roles is told which one it has.
@@ -89,7 +91,7 @@ fn is_sentinel(command: &str) -> Option<bool> {
 
 /// Whether it drops any key when its memory is full.
 pub(super) fn evicts(config: &Config) -> bool {
-    directive(config, "maxmemory-policy").is_some_and(|policy| policy.starts_with("allkeys-"))
+    directive(config, "maxmemory-policy").is_some_and(|policy| policy.to_ascii_lowercase().starts_with("allkeys-"))
 }
 
 /// `words` with what Redis Stack, Valkey's image and Bitnami's add for their variables.
@@ -142,19 +144,29 @@ fn of_bitnami(config: &Config) -> Vec<String> {
     words
 }
 
+/// The directives of its file and its flags in their order, each with its first argument.
+fn directives(config: &Config) -> Pairs {
+    let (words, mut all) = (completed(config, config.words()), Vec::new());
+    let mut words = words.into_iter().peekable();
+    while let Some(word) = words.next() {
+        let Some(flag) = word.strip_prefix("--") else {
+            all.extend(lines::redis(config, &word));
+            continue;
+        };
+        // Redis also reads `--save ""` given as one word.
+        let mut own = lines::redis_words(flag).into_iter();
+        let name = own.next().unwrap_or_default().to_ascii_lowercase();
+        match own.next().or_else(|| words.next_if(|next| !next.starts_with("--"))) {
+            Some(path) if name == "include" => all.extend(lines::redis(config, &path)),
+            argument => all.extend(argument.map(|argument| (name, argument))),
+        }
+    }
+    all
+}
+
 /// The first argument of a directive. Later flags and lines of files override earlier ones.
 fn directive(config: &Config, name: &str) -> Option<String> {
-    let words = completed(config, config.words());
-    let argument = |line: &str| match &crate::words(line)?[..] {
-        [first, argument, ..] if first.eq_ignore_ascii_case(name) => Some(argument.clone()),
-        _ => None,
-    };
-    words.iter().enumerate().rev().find_map(|(index, word)| match word.strip_prefix("--") {
-        Some(flag) if flag == name => words.get(index + 1).cloned(),
-        // Redis also reads `--save ""` given as one word.
-        Some(flag) => argument(flag),
-        None => config.read(word)?.lines().rev().find_map(argument),
-    })
+    lines::last(&directives(config), name)
 }
 
 fn has_only_tls(config: &Config) -> bool {
@@ -167,7 +179,9 @@ fn is_set_to(config: &Config, name: &str, value: &str) -> bool {
 
 /// Replicas and sentinels take no writes.
 fn login(config: &Config) -> Option<Login> {
-    let is_replica = ["replicaof", "slaveof"].iter().any(|name| directive(config, name).is_some());
+    let primary = directives(config).into_iter().rfind(|(name, _)| name == "replicaof" || name == "slaveof");
+    // `no one` ends the replication.
+    let is_replica = primary.is_some_and(|(_, host)| !host.eq_ignore_ascii_case("no"));
     let password = directive(config, "requirepass").unwrap_or_default();
     (!is_replica && !manages_failover(config)).then(|| Login { password, ..Login::default() })
 }

@@ -1,6 +1,8 @@
 //! What the configuration of a server asks of its clients: TLS, a certificate, and a login.
 
 use super::{Config, Instance};
+use crate::command::Target;
+use sim::plan::NodePlan;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -50,6 +52,17 @@ impl Security {
 impl Instance {
     pub(crate) fn security(&self) -> Security {
         (self.product.security)(&self.config)
+    }
+
+    /// The texts of the files for TLS that `node` has by a plan's `settings`, with its own certificate first.
+    pub fn certificates_of(settings: &BTreeMap<String, String>, node: &NodePlan) -> Vec<String> {
+        let key = |key: &str| settings.get(&format!("{}.{key}", node.role)).map_or("", String::as_str);
+        let instance = Self::clustered_in_role(key).or_else(|| Self::of_role(settings, &node.role));
+        let pems = instance.and_then(|Self { product, config }| {
+            let config = config.on(&Target { node: &node.name, role: &node.role });
+            (product.security)(&config).pems(&config).ok()
+        });
+        pems.unwrap_or_default()
     }
 
     /// The certificates, keys and files of logins that its configuration names, and that it lacks.

@@ -1,15 +1,17 @@
 //! ZooKeeper, as the official image, Bitnami's and Confluent's configure it.
 
-use super::clustering::{is_yes, lines, properties};
+use super::clustering::{is_yes, lines};
+use super::grammar::lines::properties;
 use super::jars::{self, Jars};
 use super::limits::Effect;
-use super::{Clustering, Config, Kind, Launch, Product, Protocol, Seat, Security};
+use super::{Clustering, Comments, Config, Kind, Launch, Product, Protocol, Seat, Security};
 use std::collections::BTreeMap;
 
 pub(super) const PRODUCT: Product = Product {
     package: "zookeeper",
     port: 2181,
     configured_port,
+    comments: Comments::PROPERTIES,
     security,
     data_folders: &["/data", "/datalog", "/var/lib/zookeeper", "/bitnami/zookeeper"],
     // They call the image's tools.
@@ -123,7 +125,8 @@ fn settings(config: &Config) -> BTreeMap<String, String> {
         config.environment.iter().filter_map(|(name, value)| Some((of_confluent(name)?, value.clone()))),
     );
     let pairs = ["ZOO_SERVERS", "ZOO_CFG_EXTRA"].into_iter().filter_map(|name| config.variable(name));
-    settings.extend(properties(&Vec::from_iter(pairs.flat_map(str::split_whitespace)).join("\n")));
+    let pairs = pairs.flat_map(str::split_whitespace).filter(|pair| pair.contains('='));
+    settings.extend(properties(&Vec::from_iter(pairs).join("\n")));
     // Bitnami's and Confluent's lists have only addresses. Bitnami's may end with `::ID`.
     let listed = config
         .variable("ZOO_SERVERS")
@@ -202,7 +205,9 @@ fn security(config: &Config) -> Security {
 }
 
 fn plain_port(config: &Config) -> Option<u16> {
-    let settings = settings(config);
+    let mut settings = settings(config);
+    let dynamic = settings.get("dynamicConfigFile").and_then(|path| config.read(path));
+    settings.extend(properties(&dynamic.unwrap_or_default()));
     let of_server =
         || settings.get(&format!("server.{}", id(config)?))?.split_once(';')?.1.rsplit(':').next();
     settings.get("clientPort").map(String::as_str).or_else(of_server)?.parse().ok()
