@@ -84,6 +84,17 @@ pub struct Violation {
     pub evidence: Vec<String>,
 }
 
+/// How the message of a violation with several victims ends.
+const MORE_LIKE_IT: &str = " more like it";
+
+impl Violation {
+    /// The number of requests, messages or events that show it.
+    pub fn victims(&self) -> u64 {
+        let others = || self.message.strip_suffix(MORE_LIKE_IT)?.rsplit_once("; ")?.1.parse::<u64>().ok();
+        1 + others().unwrap_or(0)
+    }
+}
+
 /// A law's result before it is graded by the faults that happened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Outcome {
@@ -170,7 +181,7 @@ impl Violations {
     pub(crate) fn into_vec(self) -> Vec<Violation> {
         let summary = |Gathered { mut violation, victims, shown }: Gathered| {
             if victims > 1 {
-                violation.message = format!("{}; {} more like it", violation.message, victims - 1);
+                violation.message = format!("{}; {}{MORE_LIKE_IT}", violation.message, victims - 1);
             }
             if victims > shown {
                 violation.evidence.push(format!("{} more are not shown", victims - shown));

@@ -299,6 +299,7 @@ fn many_victims_of_one_bug_are_one_violation() {
     assert_eq!(finding.violations.len(), 1);
     let violation = &finding.violations[0];
     assert!(violation.message.ends_with("99 more like it"), "{}", violation.message);
+    assert_eq!(violation.victims(), 100);
     assert_eq!(violation.evidence.last().unwrap(), "60 more are not shown");
 }
 

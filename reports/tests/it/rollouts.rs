@@ -2,6 +2,8 @@
 #![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
 #![expect(clippy::disallowed_methods, reason = "tests run programs of the machine")]
 
+mod books;
+
 use std::process::Command;
 
 const ETCD: &str = include_str!("../files/clusters/etcd.yaml");
@@ -13,8 +15,13 @@ struct Place(tempfile::TempDir);
 impl Place {
     /// `None` if the host lacks etcd.
     fn with(files: &[(&str, &str)]) -> Option<Self> {
-        if Command::new("etcd").arg("--version").output().is_err() {
-            crate::skip::skip("the host lacks etcd");
+        Self::for_program("etcd", files)
+    }
+
+    /// `None` if the host lacks `program`.
+    fn for_program(program: &str, files: &[(&str, &str)]) -> Option<Self> {
+        if Command::new(program).arg("--version").output().is_err() {
+            crate::skip::skip(&format!("the host lacks {program}"));
             return None;
         }
         let folder = tempfile::tempdir().unwrap();
@@ -25,22 +32,28 @@ impl Place {
     /// Asserts that hogwash ends with `code` after the words of `line`, and prints all `texts`. Returns what it prints.
     #[track_caller]
     fn expect(&self, line: &str, code: i32, texts: &[&str]) -> String {
+        self.expect_words(&Vec::from_iter(line.split(' ')), code, texts)
+    }
+
+    #[track_caller]
+    fn expect_words(&self, words: &[&str], code: i32, texts: &[&str]) -> String {
         let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
-        command.args(line.split(' ')).current_dir(self.0.path()).env("HOGWASH_ENGINE", "none");
+        command.args(words).current_dir(self.0.path()).env("HOGWASH_ENGINE", "none");
         let output = command.output().unwrap();
         let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         let said = Vec::from_iter(said.split_whitespace()).join(" ");
         assert!(
             output.status.code() == Some(code) && texts.iter().all(|text| said.contains(text)),
-            "{line}: {said}"
+            "{words:?}: {said}"
         );
         said
     }
 }
 
-/// The file of etcd for any release, with a further `variable`.
+/// The file of etcd for any release, with a volume for its data, and with a further `variable`.
 fn etcd_with(variable: &str) -> String {
-    ETCD.replace(":v3.5.17", ":v3").replace("  ETCD_DATA_DIR", &format!("  {variable}\n  ETCD_DATA_DIR"))
+    ETCD.replace(":v3.5.17", ":v3\n  volumes: [/etcd-data]")
+        .replace("  ETCD_DATA_DIR", &format!("  {variable}\n  ETCD_DATA_DIR"))
 }
 
 #[test]
@@ -130,7 +143,7 @@ fn the_pods_of_a_stateful_set_form_a_cluster_from_what_their_scripts_prepare() {
 fn clients_show_a_certificate_and_a_missing_one_is_named() {
     needs_programs!();
     let variables = "ETCD_CERT_FILE: /tls/own.pem\n  ETCD_KEY_FILE: /tls/key.pem\n  ETCD_TRUSTED_CA_FILE: /tls/own.pem\n  ETCD_CLIENT_CERT_AUTH: 'true'";
-    let mut file = etcd_with(variables).replace("&member\n", "&member\n  volumes: ['./tls:/tls']\n");
+    let mut file = etcd_with(variables).replace("[/etcd-data]", "[/etcd-data, './tls:/tls']");
     for host in ["0.0.0.0", "etcd1", "etcd2", "etcd3"] {
         file = file.replace(&format!("http://{host}:2379"), &format!("https://{host}:2379"));
     }

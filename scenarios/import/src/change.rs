@@ -19,6 +19,7 @@ mod revision;
 mod rollout;
 #[cfg(test)]
 mod tests;
+mod unnoticed;
 mod validation;
 
 pub use builds::{ChangedFile, Compiled};
@@ -28,6 +29,7 @@ pub use diff::Diff;
 pub use members::Members;
 pub use merge::{with_own_secrets, with_users_of};
 pub use revision::{Checkout, is_revision};
+pub use unnoticed::Unnoticed;
 
 use anyhow::{Result, ensure};
 use differences::Differences;

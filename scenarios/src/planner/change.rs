@@ -24,7 +24,8 @@ pub(super) fn add_settings(name: &str, change: &Change, settings: &mut Settings)
         settings.extend(keys.iter().map(|(key, value)| (format!("{role}@{name}.{key}"), value.clone())));
         let names = settings.entry(format!("{role}.changes")).or_default();
         *names = format!("{names} {}", sim::text::quoted(name)).trim_start().to_owned();
-        if [IMAGE, "digest", FILES, "volumes", "texts"].iter().any(|key| keys.contains_key(*key)) {
+        if [IMAGE, "digest", FILES, "volumes", "texts", "inherits"].iter().any(|key| keys.contains_key(*key))
+        {
             // A remembered disk doesn't tell the program's data from the files that it came with.
             settings.insert(format!("{role}.remember"), false.to_string());
         }

@@ -28,6 +28,8 @@ pub enum Step {
     Stop(String),
     /// This target of a fault crashes, and stays down for longer than a usual failover.
     Crash(String),
+    /// These nodes lose power at once.
+    PowerLoss(Vec<String>),
 }
 
 /// Adds to `settings` that `roles` have a version with the `new` ones.
@@ -76,6 +78,9 @@ pub fn faults(plan: &Plan, steps: &[Step], [start_ns, end_ns]: [u64; 2]) -> Vec<
             Step::Stop(node) => ("maintenance".to_owned(), 15, stop(node)),
             Step::Crash(target) => {
                 ("outage".to_owned(), 25, Inject::Crash(On { nodes: vec![target.clone()] }))
+            }
+            Step::PowerLoss(nodes) => {
+                ("power-loss".to_owned(), 2, Inject::PowerLoss(On { nodes: nodes.clone() }))
             }
         };
         let count = *counts.entry(name.clone()).and_modify(|count| *count += 1).or_insert(1);

@@ -6,7 +6,7 @@ use sim::plan::Plan;
 use std::path::{Path, PathBuf};
 
 /// The date of a node's clock at the start of a run, without its offset: 1 January 2026.
-const START_S: i64 = 1_767_225_600;
+pub(crate) const START_S: i64 = 1_767_225_600;
 const DAY_S: i64 = 86_400;
 /// Clocks that are all off by more were set on purpose.
 const SKEW_NS: u64 = 60 * crate::SECOND_NS;

@@ -1,35 +1,40 @@
 //! Rehearses the change of a cluster, or of another system whose load isn't HTTP.
 //!
-//! One run replaces the changed nodes one by one, takes a member away in the middle and afterwards, and rolls back. If a stage
-//! shows harm, the old version takes the same steps without a change, and only what it doesn't show counts.
+//! One run replaces the changed nodes one by one, takes a member away in the middle and afterwards, and rolls back. A second one
+//! ends the rollout with a shared power loss. If a stage shows harm, the old version takes the same steps without a change, and
+//! only what it doesn't show, or shows much less of, counts.
 //!
 //! A cluster is healthy when each server answers on its port, passes its health check, and has caught up by its product's own
 //! account. The next step follows 5 s later.
 //!
 //! Before and after the rollout, the clients also send values of many sizes.
 
+mod books;
+mod certificates;
 mod course;
+mod routes;
+mod trial;
 mod verdict;
 
+pub use books::ACCEPT;
 pub use verdict::Verdict;
 
-use crate::system::{System, unshared};
-use crate::worse::Parts;
-use crate::{SECOND_NS, certificates, setting};
-use anyhow::{Result, bail, ensure};
-use course::{Course, Harm, Observed, Recorder};
+use crate::setting;
+use crate::system::System;
+use anyhow::Result;
 use import::change::Members;
 use programs::known_products::Product;
 use scenarios::planner::rolling::{self, Step};
-use scenarios::runner::{self, Options};
 use sim::description::{self, Work};
 use sim::fault::LEADER_OF;
 use sim::plan::Plan;
 use sim::stack::{Stack, listed_roles};
-use std::sync::{Arc, Mutex};
+use std::collections::BTreeSet;
+use trial::{Trial, Tried};
 
-/// The most time that a step may take, with the operator's wait for health. A run ends with its last step.
-const STEP_NS: u64 = 100 * SECOND_NS;
+/// The cause of harm that ends if each new container gets the whole disk of the old one.
+const DISCARDED: &str =
+    "any that replaces the container: its data lies outside its volumes, and Compose discards that";
 /// The requests a second for a file that names no rate. Requests cost more CPU time than faults.
 const RATE_PER_S: f64 = 6.0;
 /// With fewer, the last seconds of a stage couldn't tell up from down.
@@ -42,6 +47,8 @@ pub struct Rehearsal {
     /// The releases that differ, in words.
     releases: Vec<String>,
     steps: Vec<Step>,
+    /// The step that ends the second run, unless only jobs change.
+    power_loss: Option<Step>,
 }
 
 /// `plan` without its faults. If its rate `is_guessed`, it gets a low one.
@@ -57,7 +64,7 @@ pub fn prepared(mut plan: Plan, is_guessed: bool) -> Plan {
     plan.workload.rate_per_s = plan.workload.rate_per_s.max(RATE_LEAST_PER_S);
     // Threads that poll would take much of the CPU time.
     plan.settings.entry("workload.timer-slack".to_owned()).or_insert_with(|| "1ms".to_owned());
-    certificates::make_valid(&mut plan);
+    crate::certificates::make_valid(&mut plan);
     plan
 }
 
@@ -80,15 +87,23 @@ impl Rehearsal {
             }
         }
         releases.dedup();
-        let mut rehearsal = Self { members, releases, steps: Vec::new() };
-        rehearsal.steps = steps(&rehearsal.declared(&rehearsal.members.plans[1], stack));
+        // A new certificate is valid only from its own date on.
+        let [old, new] = &mut members.plans;
+        for node in &mut old.nodes {
+            let later = new.nodes.iter().filter(|own| own.name == node.name).map(|own| own.clock_offset_ns);
+            node.clock_offset_ns = later.fold(node.clock_offset_ns, i64::max);
+        }
+        let mut rehearsal = Self { members, releases, steps: Vec::new(), power_loss: None };
+        let plan = rehearsal.declared(&rehearsal.members.plans[1], false, stack);
+        (rehearsal.steps, rehearsal.power_loss) = (steps(&plan), power_loss(&plan));
         rehearsal
     }
 
-    /// The old version, whose changed roles can become those of `new`.
-    fn declared(&self, new: &Plan, stack: &dyn Stack) -> Plan {
-        let mut plan = self.members.plans[0].clone();
-        rolling::declare(&mut plan.settings, &new.settings, &self.members.roles, stack);
+    /// The old version, whose changed roles can become those of `new`. Unless it `replaces` their containers, they keep their disks.
+    fn declared(&self, new: &Plan, replaces: bool, stack: &dyn Stack) -> Plan {
+        let (mut plan, mut settings) = (self.members.plans[0].clone(), new.settings.clone());
+        settings.extend(self.members.replacements.clone().into_iter().filter(|_| replaces));
+        rolling::declare(&mut plan.settings, &settings, &self.members.roles, stack);
         plan
     }
 
@@ -97,105 +112,74 @@ impl Rehearsal {
         let changed =
             self.releases.iter().chain(&self.members.differences).map(|line| format!("changed: {line}"));
         let unapplied = self.members.unapplied.iter().map(|line| format!("not applied: {line}"));
+        let unnoticed = self.members.unnoticed.iter().map(|one| format!("not judged: {}", one.why));
         let steps = (1..)
             .zip(&self.steps)
             .map(|(number, step): (u32, _)| format!("step {number}: {}", verdict::order(step)));
-        changed.chain(unapplied).chain(steps).map(|line| sim::text::harmless(&line)).collect()
+        let power =
+            self.power_loss.iter().map(|step| format!("after a second rollout: {}", verdict::order(step)));
+        let lines = changed.chain(unapplied).chain(unnoticed).chain(steps).chain(power);
+        lines.map(|line| sim::text::harmless(&line)).collect()
     }
 
-    /// Takes the first `count` steps towards `new`. `keep` may complete the plan of a run that is to be stored.
-    fn run(
-        &self,
-        system: &System<'_>,
-        new: &Plan,
-        count: usize,
-        keep: Option<&dyn Fn(&mut Plan)>,
-    ) -> Result<Course> {
-        let (mut plan, steps) = (self.declared(new, system.stack.as_ref()), &self.steps[..count]);
-        plan.duration_ns = plan.disk.warm_ns + STEP_NS * (2 + steps.len() as u64);
-        plan.faults = rolling::faults(&plan, steps, [plan.disk.warm_ns, plan.duration_ns]);
-        keep.iter().for_each(|keep| keep(&mut plan));
-        let observed = Arc::new(Mutex::new(Observed::new(&plan)));
-        let (report, cut) = system.watched(&Arc::default(), |limits| {
-            let observers: Vec<Box<dyn sim::history::Observer>> = vec![Box::new(Recorder(observed.clone()))];
-            let store = keep.map(|_| &system.store);
-            runner::run(&plan, system.stack, Options { store, observers, limits, ..Options::default() })
-        })?;
-        let report = report?;
-        let mut course = unshared(observed).course(steps, &report);
-        if let Some(cut) = cut {
-            // What the earlier stages of the rollout have shown still holds. A rollback counts only as a whole.
-            let last = course.stages.last().map_or(0, |stage| stage.index);
-            course.stages.retain(|stage| stage.index < last && !matches!(stage.step, Step::Back(_)));
-            course.unseen = vec![cut.to_string()];
-            ensure!(course.first_harm().is_some(), cut);
-        } else if report.cut_off.is_some() {
-            bail!(Stopped);
-        }
-        Ok(course)
-    }
-
-    /// Makes the runs, and `tell`s what comes next. `keep` may complete the plan of the stored run.
+    /// Makes the runs, and `tell`s what comes next. `keep` may complete the plan of a stored run. The old version is called `from`.
     ///
     /// # Errors
     /// [`Stopped`], the limit that a run reaches, or why a program can't run.
     pub fn rehearse(
         &self,
         system: &System<'_>,
+        from: &str,
         keep: &dyn Fn(&mut Plan),
         tell: &dyn Fn(&str),
     ) -> Result<Verdict> {
-        let [old, new] = &self.members.plans;
+        if self.members.roles.is_empty() {
+            return Ok(Verdict::unchanged(&self.members, from));
+        }
+        let mut trial = Trial { rehearsal: self, system, keep, tell, replaces: true };
         tell("rolling the change out and back …");
-        let mut course = self.run(system, new, self.steps.len(), Some(keep))?;
-        let forward = self.steps.iter().take_while(|step| !matches!(step, Step::Back(_))).count();
-        if let Some(count) = course.steps_to_compare().filter(|_| course.obstacle.is_none()) {
-            tell("taking the same steps without the change …");
-            course.compare(&self.run(system, old, count, None)?);
+        let mut tried = trial.out_and_back()?;
+        if tried.course.obstacle.is_some() {
+            return Ok(Verdict::of(&tried.course, &self.members));
         }
-        if course.hides_rollout() {
-            tell("rolling out without the rollback …");
-            course.end_rollout(&self.run(system, new, forward, None)?);
+        let (mut warning, mut causes) = (None, None);
+        if let Some((stage, harm)) = tried.course.first_harm().filter(|(_, harm)| self.may_be_of_disks(harm))
+        {
+            tell("rolling out with the old containers' disks …");
+            let with_disks = Trial { replaces: false, ..trial };
+            let other = with_disks.out_and_back()?;
+            match other.course.first_harm() {
+                Some((own, same)) if (own.index, &same.kind) == (stage.index, &harm.kind) => {}
+                // A volume would only uncover the next harm.
+                Some(_) if other.course.fails_forward() => {
+                    warning = Some(format!("{}. Which change? {DISCARDED}", verdict::headline(stage, harm)));
+                    (trial, tried) = (with_disks, other);
+                }
+                _ => causes = Some(vec![DISCARDED.to_owned()]),
+            }
         }
+        let mut power = None;
+        if let Some(loss) = self.power_loss.as_ref().filter(|_| !tried.course.fails_forward()) {
+            tell("rolling the change out, and cutting the power …");
+            power = Some(trial.power_loss(loss)?);
+        }
+        let worst = power.as_ref().filter(|power| power.course.fails_forward());
+        let causes = causes.filter(|_| worst.is_none());
+        let worst = worst.unwrap_or(&tried);
+        let causes = causes.unwrap_or_else(|| trial.blame(worst).unwrap_or_default());
+        let (harm, run) = (worst.course.first_harm().map(|(_, harm)| harm.clone()), worst.course.run.clone());
+        let Tried { mut course, .. } = tried;
+        course.run = run;
+        power.into_iter().for_each(|power| course.insert(power.course));
         let mut verdict = Verdict::of(&course, &self.members);
-        if let Some((count, harm)) = course.first_harm().filter(|_| course.obstacle.is_none()) {
-            verdict.blame(harm, &self.blame(system, harm, count, tell).unwrap_or_default());
-        }
+        harm.iter().for_each(|harm| verdict.blame(harm, &causes));
+        verdict.warn(warning);
         Ok(verdict)
     }
 
-    /// The part of the change without which the first `count` steps don't do `harm`, or else the suspects.
-    fn blame(
-        &self,
-        system: &System<'_>,
-        harm: &Harm,
-        count: usize,
-        tell: &dyn Fn(&str),
-    ) -> Result<Vec<String>> {
-        let Members { plans, roles, files, is_single, .. } = &self.members;
-        let (plans, scratch) = (plans.each_ref(), tempfile::tempdir()?);
-        let parts = Parts::between(plans, roles, files, *is_single);
-        let releases = Vec::from_iter(self.releases.iter().map(|words| format!("the release: {words}")));
-        let suspects = parts.words(plans);
-        if !releases.is_empty() && (suspects.is_empty() || *is_single && suspects.len() == 1) {
-            return Ok(releases);
-        }
-        if let Some(only) = parts.only(plans).filter(|_| releases.is_empty()) {
-            return Ok(vec![only]);
-        }
-        let cures = |plan: Plan| {
-            tell("taking a part of the change back …");
-            // Half of a change may be no valid system.
-            Ok(self.run(system, &plan, count, None).is_ok_and(|course| course.is_free_of(harm)))
-        };
-        Ok(match parts.blame(plans, scratch.path(), cures)? {
-            Some((words, _)) => vec![words],
-            None => releases
-                .into_iter()
-                .chain(suspects)
-                .map(|words| format!("{words}; not shown to be the cause"))
-                .collect(),
-        })
+    /// Whether `harm` may be due to files that the new containers lack.
+    fn may_be_of_disks(&self, harm: &course::Harm) -> bool {
+        harm.kind.needs_control() && !self.members.replacements.is_empty()
     }
 }
 
@@ -241,4 +225,14 @@ fn steps(plan: &Plan) -> Vec<Step> {
     }
     steps.extend(back.into_iter().map(Step::Back));
     steps
+}
+
+/// The loss of power of all that `plan` changes, with their replicas, which could otherwise restore what those lose.
+fn power_loss(plan: &Plan) -> Option<Step> {
+    let (changed, system) = (rolling::nodes(plan), description::System::of(plan));
+    let sets = system.replicas.iter().filter(|set| set.nodes.iter().any(|node| changed.contains(node)));
+    let hit = BTreeSet::from_iter(sets.flat_map(|set| &set.nodes).chain(&changed));
+    let nodes = plan.nodes.iter().filter(|node| hit.contains(&node.name) && !system.ends(&node.role));
+    let nodes = Vec::from_iter(nodes.map(|node| node.name.clone()));
+    (!nodes.is_empty()).then_some(Step::PowerLoss(nodes))
 }

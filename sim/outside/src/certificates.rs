@@ -1,4 +1,8 @@
-//! When certificates are valid.
+//! When certificates are valid, and whether one can take the place of another.
+
+mod succession;
+
+pub use succession::{Succession, is_for};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;

@@ -1,7 +1,7 @@
 //! The fault `change`: a node that the plan's fault `NAME.N` has stopped starts with the keys `ROLE@NAME.KEY`, until `NAME-back.N`.
 
 use crate::Program;
-use crate::keys::{DIGEST, PROGRAM};
+use crate::keys::{DIGEST, INHERITS, PROGRAM};
 use crate::rehearsal::disks;
 use linux::files::Entry;
 use sim::fault::{Fault, turns};
@@ -15,7 +15,7 @@ use std::path::Path;
 /// The key of a change that has all variables and texts of its role, and not only further ones.
 pub(crate) const WHOLE: &str = "whole";
 /// The keys that a new disk is filled from.
-const OF_DISK: [&str; 5] = [IMAGE, DIGEST, FILES, "volumes", "texts"];
+const OF_DISK: [&str; 6] = [IMAGE, DIGEST, FILES, "volumes", "texts", INHERITS];
 
 #[derive(Default)]
 struct Installed {
@@ -115,6 +115,24 @@ fn is_given(program: &Program, path: &str) -> bool {
         || program.shared.iter().any(|(_, folder)| Path::new(path).starts_with(folder))
 }
 
+/// What the current node keeps of its files when it goes from the changes `before` to those of `now`.
+fn inherited(
+    Process { node, deployment, .. }: &Process,
+    before: &[String],
+    now: &[String],
+) -> Vec<(String, Entry)> {
+    let (is_back, name) = match now.iter().find(|name| !before.contains(name)) {
+        Some(name) => (false, Some(name)),
+        None => (true, before.iter().find(|name| !now.contains(name))),
+    };
+    let folders = name.and_then(|name| deployment.program(&format!("{}@{name}", node.role), INHERITS));
+    let Some(words) = folders.and_then(crate::words) else { return disks::written(&["/".to_owned()]) };
+    let pairs = words.iter().filter_map(|word| word.split_once(':'));
+    pairs
+        .flat_map(|(old, new)| if is_back { disks::moved(new, old) } else { disks::moved(old, new) })
+        .collect()
+}
+
 /// Gives the current node the files of `program`, and keeps its data. Returns whether its last process had another version.
 pub(crate) async fn install(program: &Program, process: &Process) -> bool {
     let (Process { node, deployment, incarnation }, now) = (process, reached(process));
@@ -126,7 +144,7 @@ pub(crate) async fn install(program: &Program, process: &Process) -> bool {
         let is_first =
             *incarnation == 1 && of_role(deployment, &node.role).iter().any(|name| has_files(&name));
         if is_first || names.iter().filter(has_files).ne(now.iter().filter(has_files)) {
-            let data = data.get_or_insert_with(|| disks::written(&["/".to_owned()]));
+            let data = data.get_or_insert_with(|| inherited(process, names, &now));
             data.retain(|(path, _)| !is_given(program, path));
         }
         (std::mem::replace(names, now.clone()), data.clone())

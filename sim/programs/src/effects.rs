@@ -128,6 +128,10 @@ pub const SETTINGS: &[Setting] = &[
         "for `survive --from`: the warnings that fail, of `rollback`, `resume`, `no-waits`, `links`, `known-values` and `reach=80%`",
     ),
     text(
+        "workload.accept-changes",
+        "for `survive --from` on a cluster or a pipeline: the differences that may stay unjudged, as its result names them, separated by commas",
+    ),
+    text(
         START_DATE,
         "the date at which all clocks start, such as `2028-02-29T12:00:00`; a scenario has `start-date`",
     ),

@@ -8,6 +8,8 @@ use sim::suite;
 /// The key with the top of a program's project.
 pub(crate) const CHECKOUT: &str = "checkout";
 pub(crate) const DIGEST: &str = "digest";
+/// The key of a change with the folders that its new container finds again.
+pub(crate) const INHERITS: &str = "inherits";
 pub(crate) const HOSTNAME: &str = "hostname";
 pub(crate) const ENTRYPOINT: &str = "entrypoint";
 
@@ -322,6 +324,10 @@ pub(crate) const PROGRAM: &[Setting] = &[
         default: "false",
         kind: SettingKind::Flag,
     },
+    text(
+        INHERITS,
+        "set by hogwash for a change that replaces a container: the only folders that outlive it, as `OLD:NEW`, separated by spaces",
+    ),
     text("next", "the command of its next version, which `survive` upgrades to and rolls back"),
     text("next-during", "when a process that starts runs `next`, such as `20s..50s`"),
     text("bad-env", "a bad configuration: variables that replace those of `env`"),

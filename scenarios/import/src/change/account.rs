@@ -37,7 +37,7 @@ fn pairs([old, new]: [&Description; 2]) -> Vec<[Option<&Document>; 2]> {
 }
 
 impl Description {
-    fn fields(&self, document: Option<&Document>) -> Fields {
+    pub(super) fn fields(&self, document: Option<&Document>) -> Fields {
         match document {
             None => Fields::new(),
             Some(document) if self.objects.is_some() => kubernetes::meaning::fields(&document.value),

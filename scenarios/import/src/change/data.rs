@@ -7,6 +7,7 @@ use super::Description;
 use crate::files;
 use crate::model::{Mount, Source};
 use judge::change::{Kind, Version};
+use programs::known_products::Product;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -167,6 +168,26 @@ impl<'a> Data<'a> {
             kept.extend(store.product.all_data_folders().map(str::to_owned));
         }
         (kept, moved)
+    }
+
+    /// The folders that outlive a member's container when Compose replaces it: each in the old one, and in the new. `None` if
+    /// it is no container.
+    pub(super) fn passed_on(&self) -> Option<Vec<[String; 2]>> {
+        let [old, new] = self.versions.map(|version| version.declared.service(self.role));
+        let (services, mut folders) = ([old?, new?], self.common());
+        // The host's package may have the data elsewhere than the image.
+        let stand_in = |at: usize| {
+            let instance = services[at].instance().filter(|_| services[at].runs_package())?;
+            let data = instance.data_folder().map(|folder| files::within(&services[at].folder, &folder));
+            let has_data =
+                |pair: &[String; 2]| data.as_ref().is_none_or(|data| Path::new(data).starts_with(&pair[at]));
+            folders.iter().any(has_data).then_some(instance.product)
+        };
+        let own = stand_in(0).and(stand_in(1)).into_iter().flat_map(Product::all_data_folders);
+        let is_open = |own: &&str| folders.iter().flatten().all(|folder| !Path::new(own).starts_with(folder));
+        let own = Vec::from_iter(own.filter(is_open).map(|folder| [folder; 2].map(str::to_owned)));
+        folders.extend(own);
+        Some(BTreeSet::from_iter(folders).into_iter().collect())
     }
 
     /// The new version's [`volumes`], each with the name that it has in the old version, or else with one that is new.

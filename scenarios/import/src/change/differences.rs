@@ -30,7 +30,7 @@ pub(super) struct Differences {
     pub(super) has_code: bool,
 }
 
-fn assignments(text: &str) -> BTreeMap<String, String> {
+pub(super) fn assignments(text: &str) -> BTreeMap<String, String> {
     let words = programs::words(text).unwrap_or_default();
     words
         .iter()
@@ -39,7 +39,7 @@ fn assignments(text: &str) -> BTreeMap<String, String> {
         .collect()
 }
 
-fn unequal<T: PartialEq>([old, new]: &[BTreeMap<String, T>; 2]) -> Vec<String> {
+pub(super) fn unequal<T: PartialEq>([old, new]: &[BTreeMap<String, T>; 2]) -> Vec<String> {
     let names = BTreeSet::from_iter(old.keys().chain(new.keys()));
     names.into_iter().filter(|name| old.get(*name) != new.get(*name)).cloned().collect()
 }

@@ -2,13 +2,13 @@
 
 use super::data::Data;
 use super::differences::Differences;
-use super::{ChangedFile, Description, account, with_own_secrets};
+use super::{ChangedFile, Description, Unnoticed, account, joined, unnoticed, with_own_secrets};
 use crate::Project;
 use crate::service::Service;
 use scenarios::planner::rolling::KEPT;
 use sim::plan::Plan;
 use sim::stack::{IMAGE, is_image_path};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
 /// All that differs between two such versions.
@@ -18,14 +18,18 @@ pub struct Members {
     pub plans: [Plan; 2],
     /// The roles that both have, and that differ.
     pub roles: BTreeSet<String>,
-    /// A sentence for each service that differs.
+    /// A sentence for each of those roles, in their order.
     pub differences: Vec<String>,
     /// Whether they all differ in the same single way.
     pub is_single: bool,
     /// The differences that no run has.
     pub unapplied: Vec<String>,
+    /// The differences that no step could notice.
+    pub unnoticed: Vec<Unnoticed>,
     /// The files that differ, for each service that has them.
     pub files: Vec<ChangedFile>,
+    /// The settings by which the containers that Compose replaces keep only their volumes. Without them, each keeps its disk.
+    pub replacements: BTreeMap<String, String>,
 }
 
 impl Project {
@@ -54,20 +58,32 @@ impl Members {
             differences: Vec::new(),
             is_single: true,
             unapplied: account::of([old, new]).unapplied,
+            unnoticed: Vec::new(),
             files: Vec::new(),
+            replacements: BTreeMap::new(),
         };
         all.plans[0].secrets.extend(new.plan.secrets.clone());
         let mut ways = BTreeSet::new();
         for role in BTreeSet::from_iter(old.units().into_iter().chain(new.units())) {
-            let Differences { mut words, changed, .. } = Differences::of([old, new], role, &skipped);
+            let Differences { mut words, changed, has_settings, .. } =
+                Differences::of([old, new], role, &skipped);
             // The host's programs may stand in for both images, and then only their names differ.
             let [from, to] = [old, new].map(|version| version.key(role, IMAGE));
-            let is_renamed = from != to && [old, new].iter().all(|it| it.key(role, "digest").is_empty());
-            if is_renamed && !is_image_path(from) && !is_image_path(to) {
+            let is_renamed = from != to
+                && [old, new].iter().all(|it| it.key(role, "digest").is_empty())
+                && ![from, to].into_iter().any(is_image_path);
+            if is_renamed {
                 words.push("the image".to_owned());
             }
             all.unapplied
                 .extend(unapplied([old, new], role).into_iter().map(|what| format!("{role}: {what}")));
+            all.unnoticed.extend(unnoticed::of([old, new], role));
+            // If only the content of a mounted file differs, the old container is restarted.
+            let is_replaced = has_settings || is_renamed;
+            if let Some(folders) = Data::of([old, new], role).passed_on().filter(|_| is_replaced) {
+                let pairs = Vec::from_iter(folders.iter().map(|pair| pair.join(":")));
+                all.replacements.insert(format!("{role}.inherits"), joined(&pairs));
+            }
             if !words.is_empty() && old.replicas(role) > 0 && new.replicas(role) > 0 {
                 all.roles.insert(role.to_owned());
                 all.differences.push(format!("{role}: {}", words.join("; ")));

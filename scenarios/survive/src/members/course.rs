@@ -1,5 +1,6 @@
 //! What one run of a rollout shows in each of its stages. A stage lasts from one step of the operator until the next.
 
+use super::routes::{Route, Traffic};
 use crate::SECOND_NS;
 use crate::answer::seconds;
 use crate::logs::short;
@@ -27,6 +28,10 @@ const OF_REQUESTS: [&str; 5] = ["outages", "service", "errors", "retries", "resi
 pub(super) enum Kind {
     /// The servers don't get healthy.
     Blocked,
+    /// Clients that have verified a server refuse its new certificate.
+    Certificate,
+    /// The messages of this topic have no effect any more.
+    Effects(String),
     /// Values of some size are refused, which were taken before the first step.
     Size,
     /// Requests keep failing, or messages stop flowing.
@@ -37,19 +42,34 @@ pub(super) enum Kind {
     Law(&'static str, String),
 }
 
+impl Kind {
+    /// Whether only a run of the old version can show that it is due to the change.
+    pub(super) fn needs_control(&self) -> bool {
+        !matches!(self, Self::Size | Self::Certificate | Self::Effects(_))
+    }
+}
+
+/// Whether the `new` amount of some harm is more than chance could make of the `old` one.
+pub(super) fn exceeds(new: u64, old: u64) -> bool {
+    new > if old == 0 { 0 } else { 2 * old + TELLING }
+}
+
 #[derive(Clone, Debug)]
 pub(super) struct Harm {
     pub(super) kind: Kind,
     /// What happens, as the start of a sentence.
     pub(super) what: String,
     pub(super) evidence: Vec<String>,
+    /// The number of requests or messages that it hits.
+    amount: u64,
     /// Whether only the reads after the last step have shown it.
     is_late: bool,
 }
 
 impl Harm {
-    fn new(kind: Kind, what: String, evidence: impl IntoIterator<Item = String>) -> Self {
-        Self { kind, what, evidence: evidence.into_iter().map(|line| short(&line)).collect(), is_late: false }
+    pub(super) fn new(kind: Kind, what: String, evidence: impl IntoIterator<Item = String>) -> Self {
+        let evidence = evidence.into_iter().map(|line| short(&line)).collect();
+        Self { kind, what, evidence, amount: 1, is_late: false }
     }
 }
 
@@ -78,6 +98,8 @@ pub(super) struct Course {
     pub(super) unseen: Vec<String>,
     /// The largest value that was taken before the first step.
     pub(super) largest: Option<usize>,
+    /// By topic, how far the team's own messages could be followed.
+    pub(super) routes: BTreeMap<String, Route>,
     pub(super) run: Option<String>,
 }
 
@@ -94,6 +116,7 @@ pub(super) struct Observed {
     sizes: Vec<(u64, usize, Option<String>)>,
     /// When the team's own messages were delivered.
     deliveries: Vec<u64>,
+    pub(super) traffic: Traffic,
 }
 
 pub(super) struct Recorder(pub(super) Arc<Mutex<Observed>>);
@@ -103,6 +126,7 @@ impl Observer for Recorder {
         let (all, at_ns) = (&mut *self.0.lock().unwrap_or_else(PoisonError::into_inner), event.at_ns);
         all.requests.observe(event);
         all.exits.observe(event);
+        all.traffic.observe(event);
         match &event.fact {
             Fact::FaultStart { fault, .. } => all.starts.push((*fault as usize, at_ns)),
             Fact::FaultEnd { fault } => drop(all.ends.insert(*fault as usize, at_ns)),
@@ -120,8 +144,18 @@ impl Observer for Recorder {
 
 impl Observed {
     pub(super) fn new(plan: &Plan) -> Self {
-        let (exits, starts, ends, blocked, operated_ns, sizes, deliveries) = Default::default();
-        Self { requests: Requests::new(plan), exits, starts, ends, blocked, operated_ns, sizes, deliveries }
+        let (exits, starts, ends, blocked, operated_ns, sizes, deliveries, traffic) = Default::default();
+        Self {
+            requests: Requests::new(plan),
+            exits,
+            starts,
+            ends,
+            blocked,
+            operated_ns,
+            sizes,
+            deliveries,
+            traffic,
+        }
     }
 
     fn served(&self, [from_ns, to_ns]: [u64; 2]) -> Availability {
@@ -139,13 +173,14 @@ impl Observed {
             let to_ns = self.starts.get(at + 1).map_or(end_ns, |(_, at_ns)| *at_ns);
             let mut stage = self.stage(*index, &steps[*index], [*from_ns, to_ns], (largest, report));
             if at + 1 == self.starts.len() {
-                stage
-                    .harms
-                    .extend(violations(report, [to_ns, u64::MAX]).map(|harm| Harm { is_late: true, ..harm }));
+                stage.harms.extend(
+                    self.violations(report, [to_ns, u64::MAX]).map(|harm| Harm { is_late: true, ..harm }),
+                );
             }
             stage
         };
-        let early = self.blocked(report, [0, first_ns]).into_iter().chain(violations(report, [0, first_ns]));
+        let early =
+            self.blocked(report, [0, first_ns]).into_iter().chain(self.violations(report, [0, first_ns]));
         let early = early.chain(self.failing(first_ns).filter(|_| self.deliveries.is_empty()));
         let early = early.map(|harm| [harm.what].into_iter().chain(harm.evidence).take(2)).next();
         let undecided = report.laws.iter().filter(|law| law.finding.verdict == Verdict::Undecided);
@@ -169,8 +204,17 @@ impl Observed {
                 .or(early.map(|lines| Vec::from_iter(lines).join(": "))),
             unseen: error.filter(|_| report.is_error).into_iter().chain(unseen).collect(),
             largest,
+            routes: self.traffic.routes(&self.starts, self.rolled_out(steps, end_ns), end_ns),
             run: report.stored.as_ref().map(|stored| stored.name()),
         }
+    }
+
+    /// The time in which all nodes have their new version.
+    fn rolled_out(&self, steps: &[Step], end_ns: u64) -> [u64; 2] {
+        let last = steps.iter().rposition(|step| matches!(step, Step::Forward(_)));
+        let back = self.starts.iter().find(|(index, _)| matches!(steps[*index], Step::Back(_)));
+        let from_ns = last.and_then(|index| self.ends.get(&index).copied());
+        [from_ns.unwrap_or(end_ns), back.map_or(end_ns, |(_, at_ns)| *at_ns)]
     }
 
     fn stage(
@@ -196,7 +240,7 @@ impl Observed {
         let outage_ns = self.served(span).longest().map_or(0, |outage| outage.length_ns());
         let what = format!("Requests fail for {}", seconds(outage_ns));
         harms.extend((outage_ns > FAILOVER_NS).then(|| Harm::new(Kind::Outage, what, [])));
-        harms.extend(violations(report, span));
+        harms.extend(self.violations(report, span));
         let is_sound = states.iter().map(|end_ns| settled(*end_ns)).all(|span| {
             self.served(span).failed < TELLING
                 && (self.deliveries.is_empty() || self.delivered(span) >= TELLING)
@@ -216,9 +260,9 @@ impl Observed {
         }
         let last = last_failure.map(|last| format!("clients get: {}", last.detail));
         let count = format!("{failed} of the last {sent} requests fail");
-        (failed >= TELLING).then(|| {
-            Harm::new(Kind::Failing, "Requests keep failing".to_owned(), last.into_iter().chain([count]))
-        })
+        let harm =
+            Harm::new(Kind::Failing, "Requests keep failing".to_owned(), last.into_iter().chain([count]));
+        (failed >= TELLING).then_some(Harm { amount: failed, ..harm })
     }
 
     /// Why the operator has given up within `span`.
@@ -237,28 +281,45 @@ impl Observed {
             None => Harm::new(Kind::Blocked, "The servers don't get healthy".to_owned(), [why.clone()]),
         })
     }
+
+    /// The violations that became certain within a span.
+    fn violations(&self, report: &RunReport, [from_ns, to_ns]: [u64; 2]) -> Vec<Harm> {
+        let mut harms = Vec::new();
+        for law in report.laws.iter().filter(|law| !OF_REQUESTS.contains(&law.law.name)) {
+            // A message's hops are its story. Other evidence is a list of events, which the run's page explains.
+            let (name, lines) = (law.law.name, if law.law.name == messages::LAW.name { 12 } else { 0 });
+            for one in law.finding.violations.iter().filter(|one| (from_ns..to_ns).contains(&one.at_ns)) {
+                let evidence =
+                    [one.message.clone()].into_iter().chain(one.evidence.iter().take(lines).cloned());
+                let harm =
+                    Harm::new(Kind::Law(name, one.shape.clone()), format!("`{name}` is violated"), evidence);
+                harms.push(Harm {
+                    amount: self.traffic.missing_in_total(&one.shape).unwrap_or(one.victims()),
+                    ..harm
+                });
+            }
+        }
+        harms
+    }
 }
 
 fn settled(end_ns: u64) -> [u64; 2] {
     SETTLED_NS.map(|before_ns| end_ns.saturating_sub(before_ns))
 }
 
-/// The violations that became certain within a span.
-fn violations(report: &RunReport, [from_ns, to_ns]: [u64; 2]) -> impl Iterator<Item = Harm> {
-    let laws = report.laws.iter().filter(|law| !OF_REQUESTS.contains(&law.law.name));
-    laws.flat_map(move |law| {
-        let own = law.finding.violations.iter().filter(move |one| (from_ns..to_ns).contains(&one.at_ns));
-        // A message's hops are its story. Other evidence is a list of events, which the run's page explains.
-        let lines = if law.law.name == messages::LAW.name { 12 } else { 0 };
-        own.map(move |one| {
-            let evidence = [one.message.clone()].into_iter().chain(one.evidence.iter().take(lines).cloned());
-            Harm::new(
-                Kind::Law(law.law.name, one.shape.clone()),
-                format!("`{}` is violated", law.law.name),
-                evidence,
-            )
-        })
-    })
+impl Stage {
+    pub(super) fn is_back(&self) -> bool {
+        matches!(self.step, Step::Back(_))
+    }
+
+    fn amount(&self, is_wanted: impl Fn(&Kind) -> bool) -> u64 {
+        self.harms
+            .iter()
+            .chain(&self.known)
+            .filter(|harm| is_wanted(&harm.kind))
+            .map(|harm| harm.amount)
+            .sum()
+    }
 }
 
 impl Course {
@@ -266,36 +327,73 @@ impl Course {
         self.stages.iter().flat_map(|stage| stage.harms.iter().map(move |harm| (stage, harm)))
     }
 
-    /// The first harm, and the number of steps that lead to it.
-    pub(super) fn first_harm(&self) -> Option<(usize, &Harm)> {
-        self.harms().find(|(stage, _)| stage.doubt.is_none()).map(|(stage, harm)| (stage.index + 1, harm))
+    /// The first harm, and its stage.
+    pub(super) fn first_harm(&self) -> Option<(&Stage, &Harm)> {
+        self.harms().find(|(stage, _)| stage.doubt.is_none())
     }
 
-    /// How many steps the old version must take to show whether it has the harms too. Sizes were compared within the run.
+    /// Whether the rollout itself does harm, and not only its rollback.
+    pub(super) fn fails_forward(&self) -> bool {
+        self.first_harm().is_some_and(|(stage, _)| !stage.is_back())
+    }
+
+    fn loses_power(&self) -> bool {
+        self.steps.iter().any(|step| matches!(step, Step::PowerLoss(_)))
+    }
+
+    /// Whether two harms count as one. Chance decides in which shape a power loss violates a law.
+    fn are_alike(&self, one: &Kind, other: &Kind) -> bool {
+        one == other
+            || self.loses_power()
+                && matches!((one, other), (Kind::Law(one, _), Kind::Law(other, _)) if one == other)
+    }
+
+    /// The requests or messages that harm of this `kind` hits in all stages.
+    fn amount(&self, kind: &Kind) -> u64 {
+        self.stages.iter().map(|stage| stage.amount(|own| self.are_alike(own, kind))).sum()
+    }
+
+    /// How many steps the old version must take to show whether it has the harms too, and as much of them.
     pub(super) fn steps_to_compare(&self) -> Option<usize> {
-        self.harms().filter(|(_, harm)| harm.kind != Kind::Size).map(|(stage, _)| stage.index + 1).max()
+        let all = self.steps.len();
+        let harms = self.harms().filter(|(_, harm)| harm.kind.needs_control());
+        // A violation counts its victims until the end of the run.
+        let counts =
+            harms.map(|(stage, harm)| if matches!(harm.kind, Kind::Law(..)) { all } else { stage.index + 1 });
+        counts.chain(self.routes.values().any(Route::is_suspect).then_some(all)).max()
     }
 
-    /// Sets the harms aside that the `old` version has too.
+    /// Whether another seed could show the remaining harms in the old version, of which `old` is one run.
+    pub(super) fn may_be_chance(&self, old: &Self) -> bool {
+        let mut harms =
+            self.harms().filter(|(stage, harm)| stage.doubt.is_none() && harm.kind.needs_control());
+        harms.any(|(_, harm)| self.loses_power() || old.amount(&harm.kind) > 0)
+    }
+
+    /// Sets the harms aside that the `old` version has too, and about as much.
     pub(super) fn compare(&mut self, old: &Self) {
+        let is_usual = |kind: &&Kind| !exceeds(self.amount(kind), old.amount(kind));
+        let usual = Vec::from_iter(self.harms().map(|(_, harm)| &harm.kind).filter(is_usual).cloned());
         for stage in
-            self.stages.iter_mut().filter(|stage| stage.harms.iter().any(|harm| harm.kind != Kind::Size))
+            self.stages.iter_mut().filter(|stage| stage.harms.iter().any(|it| it.kind.needs_control()))
         {
             let Some(same) = old.stages.iter().find(|same| same.index == stage.index) else {
                 stage.doubt =
                     Some("the old version doesn't get through the same steps without the change".to_owned());
                 continue;
             };
-            let is_away = matches!(stage.step, Step::Stop(_) | Step::Crash(_));
+            let is_fault = matches!(stage.step, Step::Stop(_) | Step::Crash(_) | Step::PowerLoss(_));
             let is_known = |harm: &mut Harm| match harm.kind {
-                Kind::Size => false,
+                Kind::Size | Kind::Certificate | Kind::Effects(_) => false,
                 Kind::Blocked => same.harms.iter().any(|own| own.kind == Kind::Blocked),
-                Kind::Failing => is_away && same.harms.iter().any(|own| own.kind == Kind::Failing),
+                Kind::Failing => is_fault && !exceeds(harm.amount, same.amount(|own| *own == Kind::Failing)),
                 // Elections take their time by chance.
                 Kind::Outage => stage.outage_ns <= 2 * same.outage_ns + FAILOVER_NS,
-                Kind::Law(..) => old.harms().any(|(_, own)| own.kind == harm.kind),
+                Kind::Law(..) => usual.contains(&harm.kind),
             };
-            stage.known = stage.harms.extract_if(.., is_known).collect();
+            // A failover that is a little longer by chance is no harm of either version.
+            let is_told = |harm: &Harm| harm.kind != Kind::Outage || same.outage_ns > FAILOVER_NS;
+            stage.known.extend(stage.harms.extract_if(.., is_known).filter(is_told));
             if !same.is_sound
                 && stage.harms.iter().all(|harm| harm.kind == Kind::Failing)
                 && !stage.harms.is_empty()
@@ -303,37 +401,74 @@ impl Course {
                 stage.doubt =
                     Some("the old version doesn't serve steadily in the same stage either".to_owned());
             }
-            // A failover that is a little longer by chance is no harm of either version.
-            stage.known.retain(|harm| harm.kind != Kind::Outage || same.outage_ns > FAILOVER_NS);
+        }
+        for (topic, route) in &mut self.routes {
+            old.routes.get(topic).into_iter().for_each(|usual| route.compare(usual));
         }
     }
 
     /// Whether the first harm comes with the rollback, and the final reads after it can't tell that the rollout was sound.
     pub(super) fn hides_rollout(&self) -> bool {
         let is_hiding = |harm: &Harm| harm.is_late || harm.kind == Kind::Blocked || !self.unseen.is_empty();
-        self.harms()
-            .next()
-            .is_some_and(|(stage, harm)| is_hiding(harm) && matches!(stage.step, Step::Back(_)))
+        self.harms().next().is_some_and(|(stage, harm)| is_hiding(harm) && stage.is_back())
     }
 
-    /// Takes the final reads of the rollout from a run that stops there, `forward`.
-    pub(super) fn end_rollout(&mut self, forward: &Self) {
-        let late = Vec::from_iter(forward.harms().map(|(_, harm)| harm.clone()).filter(|harm| harm.is_late));
+    /// Takes the final reads of the rollout from a run that stops there, `forward`. The old version has had these `controls`.
+    pub(super) fn end_rollout(&mut self, forward: &Self, controls: &[Self]) {
+        let is_new = |harm: &&Harm| {
+            let (own, usual) =
+                (forward.amount(&harm.kind), controls.iter().map(|old| old.amount(&harm.kind)).max());
+            // The longer run may have shown already that it is no chance.
+            let is_shown = self.harms().any(|(_, shown)| shown.kind == harm.kind);
+            harm.is_late && (exceeds(own, usual.unwrap_or(0)) || is_shown && Some(own) > usual)
+        };
+        let new = Vec::from_iter(forward.harms().map(|(_, harm)| harm).filter(is_new).cloned());
         let Some(last) = self.stages.last_mut() else { return };
-        let is_known = |harm: &Harm| last.known.iter().any(|known| known.kind == harm.kind);
-        let new = Vec::from_iter(late.into_iter().filter(|harm| !is_known(harm)));
         last.harms.retain(|harm| new.iter().all(|own| own.kind != harm.kind));
         if !last.harms.is_empty() {
             self.unseen.clone_from(&forward.unseen);
         }
-        let rolled_out = self.stages.iter_mut().rfind(|stage| !matches!(stage.step, Step::Back(_)));
+        let rolled_out = self.stages.iter_mut().rfind(|stage| !stage.is_back());
         rolled_out.into_iter().for_each(|stage| stage.harms.extend(new.clone()));
     }
 
-    /// Whether it has taken all its steps without such a `harm`.
-    pub(super) fn is_free_of(&self, harm: &Harm) -> bool {
+    /// Adds `harm` to the stage after the step with this `index`, if that was taken.
+    pub(super) fn add(&mut self, index: usize, harm: Harm) {
+        if let Some(stage) = self.stages.iter_mut().find(|stage| stage.index == index) {
+            stage.harms.insert(stage.harms.partition_point(|own| own.kind < harm.kind), harm);
+        }
+    }
+
+    /// Puts the last step of the run `power`, a power loss, between the rollout and its rollback.
+    pub(super) fn insert(&mut self, mut power: Self) {
+        let Some(step) = power.steps.pop() else { return };
+        let index = self.steps.iter().take_while(|step| !matches!(step, Step::Back(_))).count();
+        self.steps.insert(index, step);
+        self.stages.iter_mut().filter(|stage| stage.is_back()).for_each(|stage| stage.index += 1);
+        for mut stage in power.stages {
+            if let Some(same) = self.stages.iter_mut().find(|same| same.step == stage.step) {
+                same.harms.extend(stage.harms);
+                same.doubt = same.doubt.take().or(stage.doubt);
+                continue;
+            }
+            // What fails in both versions leaves other laws undecided.
+            let is_open = stage.harms.is_empty() && stage.known.is_empty();
+            stage.doubt = stage.doubt.or(power.unseen.first().cloned().filter(|_| is_open));
+            self.stages
+                .insert(self.stages.partition_point(|own| own.index < index), Stage { index, ..stage });
+        }
+    }
+
+    /// Whether it has taken all its steps, and shows `harm` no more than the `controls` of the old version do.
+    pub(super) fn is_free_of(&self, harm: &Harm, controls: &[Self]) -> bool {
         self.obstacle.is_none()
             && self.stages.len() == self.steps.len()
-            && self.harms().all(|(_, own)| own.kind != harm.kind && own.kind != Kind::Blocked)
+            && self.harms().all(|(_, own)| own.kind != Kind::Blocked)
+            && !self.shows(harm, controls)
+    }
+
+    /// Whether it has more of such `harm` than chance could make of that in the `controls`.
+    pub(super) fn shows(&self, harm: &Harm, controls: &[Self]) -> bool {
+        exceeds(self.amount(&harm.kind), controls.iter().map(|old| old.amount(&harm.kind)).max().unwrap_or(0))
     }
 }

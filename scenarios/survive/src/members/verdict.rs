@@ -1,5 +1,7 @@
 //! The answers that the course of a rollout gives, in the forms of a survey.
 
+use super::books::{Books, Reply};
+use super::certificates;
 use super::course::{Course, Harm, Kind, Stage};
 use crate::answer::{Answer, Broken, CHANGE, Outcome};
 use crate::change::StageOverview;
@@ -10,11 +12,15 @@ use catalogue::Kind as Question;
 use import::change::Members;
 use invariants::outcomes::Severity;
 use judge::change::{Health, StageKind, Version};
+use programs::certificates::Succession;
 use scenarios::planner::rolling::Step;
 use sim::fault::LEADER_OF;
 use std::collections::BTreeMap;
 
-/// The result of a rehearsal.
+const ROLLS_OUT: &str = "Can it roll out?";
+
+/// The result of a rehearsal. Only this module makes one, from the books of the change.
+#[non_exhaustive]
 pub struct Verdict {
     /// Its first lines.
     pub summary: Summary,
@@ -40,6 +46,7 @@ pub(super) fn order(step: &Step) -> String {
         Step::Forward(node) => format!("replace {node}, and wait for health"),
         Step::Stop(node) => format!("stop {node} for a while"),
         Step::Crash(target) => format!("let {} crash", subject(target)),
+        Step::PowerLoss(nodes) => format!("cut the power of {}", nodes.join(" and ")),
         Step::Back(node) => format!("roll {node} back, and wait for health"),
         _ => String::new(),
     }
@@ -56,6 +63,9 @@ fn question(step: &Step) -> (String, String) {
             Question::MemberAway.id(&["afterwards"]),
             format!("if {} crashes after the rollout", subject(target)),
         ),
+        Step::PowerLoss(_) => {
+            (Question::MemberAway.id(&["power-loss"]), "if the power fails after the rollout".to_owned())
+        }
         Step::Back(node) => (Question::MemberBack.id(&[node]), format!("after {node} is rolled back")),
         _ => Default::default(),
     }
@@ -66,12 +76,14 @@ fn is_back(step: &Step) -> bool {
 }
 
 fn is_away(step: &Step) -> bool {
-    matches!(step, Step::Stop(_) | Step::Crash(_))
+    matches!(step, Step::Stop(_) | Step::Crash(_) | Step::PowerLoss(_))
 }
 
 fn cause(harm: &Harm) -> String {
     let kind = match &harm.kind {
         Kind::Blocked => "blocked".to_owned(),
+        Kind::Certificate => "certificate".to_owned(),
+        Kind::Effects(topic) => format!("effects:{topic}"),
         Kind::Size => "size".to_owned(),
         Kind::Failing => "failing".to_owned(),
         Kind::Outage => "outage".to_owned(),
@@ -80,7 +92,7 @@ fn cause(harm: &Harm) -> String {
     format!("{CHANGE}:{kind}")
 }
 
-fn headline(stage: &Stage, harm: &Harm) -> String {
+pub(super) fn headline(stage: &Stage, harm: &Harm) -> String {
     format!("{} {}", harm.what, question(&stage.step).1)
 }
 
@@ -94,28 +106,30 @@ impl Verdict {
         let requires_rollback = setting(&members.plans[1], "workload.require").contains("rollback");
         let forward = || course.stages.iter().filter(|stage| !is_back(&stage.step));
         let back = || course.stages.iter().filter(|stage| is_back(&stage.step));
-        let gap = |is_wanted: &dyn Fn(&Step) -> bool| gap(course, members, is_wanted);
-        let answer = |harm: Option<String>, gap: Option<String>| match (harm, gap) {
-            (Some(harm), _) => format!("no. {harm}"),
-            (None, Some(gap)) => format!("not known. Nothing fails, but {gap}"),
-            (None, None) => "yes".to_owned(),
-        };
-        let rolls_out = answer(first(forward()), gap(&|step| !is_back(step)));
+        let books = |is_wanted: &dyn Fn(&Step) -> bool| books(course, members, is_wanted);
+        let of_rollout = books(&|step| !is_back(step));
+        let rolls_out = of_rollout.reply(first(forward()));
         let is_undone = |stage: &&Stage| course.stages.last().is_some_and(|last| last.index == stage.index);
         // What the rollout has broken stays until the rollback's last step.
         let failure = first(back().filter(|stage| first(forward()).is_none() || is_undone(stage)));
         // After a rollout that has stopped, only the nodes that it has reached are rolled back.
         let is_partial = first(forward()).is_some() && back().next().is_some();
         let is_taken = |step: &Step| back().any(|stage| stage.step == *step);
-        let rolls_back = answer(failure, gap(&|step| is_back(step) && (!is_partial || is_taken(step))));
-        let is_open = |answer: &String| answer.starts_with("not known");
-        let is_decided = !(is_open(&rolls_out) || requires_rollback && is_open(&rolls_back));
+        let of_rollback = books(&|step| is_back(step) && (!is_partial || is_taken(step)));
+        let rolls_back = of_rollback.reply(failure);
+        let is_decided = rolls_out.is_known() && (rolls_back.is_known() || !requires_rollback);
         let mut answers = vec![
-            ("Can it roll out?", rolls_out),
-            ("Can it be rolled back?", rolls_back),
-            (Tally::QUESTION, worse(course, gap(&is_away))),
+            (ROLLS_OUT, rolls_out.to_string()),
+            ("Can it be rolled back?", rolls_back.to_string()),
+            (Tally::QUESTION, worse(course, books(&is_away).gaps().first().copied())),
         ];
-        let known = course.stages.iter().find_map(|stage| Some(headline(stage, stage.known.first()?)));
+        answers.extend(remarks(
+            if rolls_out.is_known() && !is_decided { &of_rollback } else { &of_rollout },
+            is_decided,
+        ));
+        // What a power loss does to both versions is for `survive` without `--from` to tell.
+        let mut stages = course.stages.iter().filter(|stage| !matches!(stage.step, Step::PowerLoss(_)));
+        let known = stages.find_map(|stage| Some(headline(stage, stage.known.first()?)));
         answers.extend(known.map(|known| ("Warning:", format!("{known}, also without the change"))));
         let answers = answers.into_iter().map(|(label, answer)| (label.to_owned(), answer)).collect();
         Self {
@@ -128,6 +142,25 @@ impl Verdict {
         }
     }
 
+    /// That of `members`, of which no node differs from the version `from`.
+    pub(super) fn unchanged(members: &Members, from: &str) -> Self {
+        let books = Books::of(members, None);
+        let reply = books.reply(None);
+        let mut summary = Summary::unchanged(from, false, &[]);
+        if !matches!(reply, Reply::Yes(_)) || !books.used_and_spent()[0].is_empty() {
+            summary.answers = vec![(ROLLS_OUT.to_owned(), reply.to_string())];
+        }
+        summary.answers.extend(
+            remarks(&books, reply.is_known()).into_iter().map(|(label, text)| (label.to_owned(), text)),
+        );
+        let (stages, answers, unusable, run) = Default::default();
+        Self { summary, stages, answers, unusable, run, is_decided: reply.is_known() }
+    }
+
+    pub(super) fn warn(&mut self, warning: Option<String>) {
+        self.summary.answers.extend(warning.map(|warning| ("Warning:".to_owned(), warning)));
+    }
+
     /// Names the `settings` that may cause `harm`.
     pub(super) fn blame(&mut self, harm: &Harm, settings: &[String]) {
         let all = self.answers.iter_mut().flat_map(|answer| &mut answer.broken);
@@ -138,11 +171,47 @@ impl Verdict {
     }
 }
 
+/// The lines about what the `books` leave open, and what the user has accepted.
+fn remarks(books: &Books, is_decided: bool) -> Vec<(&'static str, String)> {
+    let further = books.gaps().into_iter().skip(1).map(|why| ("Not judged:", why.clone()));
+    let mut lines =
+        Vec::from_iter(further.chain([("To accept that:", books.accepting())]).filter(|_| !is_decided));
+    let [used, spent] = books.used_and_spent().map(|lines| lines.join(", "));
+    lines.extend((!used.is_empty()).then(|| ("Accepted:", format!("not judged, as you say: {used}"))));
+    lines.extend(
+        (!spent.is_empty()).then(|| ("Spent:", format!("this change has no such difference: {spent}"))),
+    );
+    lines
+}
+
+/// The books of the wanted steps.
+fn books(course: &Course, members: &Members, is_wanted: &dyn Fn(&Step) -> bool) -> Books {
+    let mut books = Books::of(members, gap(course, is_wanted).as_deref());
+    for (topic, route) in &course.routes {
+        books.enter(&format!("route {topic}"), &members.differences.join("; "), route.gap(topic));
+    }
+    for node in members.plans[0].nodes.iter().filter(|node| members.roles.contains(&node.role)) {
+        if let (Succession::Unknown(why), dates) = certificates::succession(members, &members.plans[1], node)
+        {
+            books.enter(
+                &format!("{} certificate", node.role),
+                &dates,
+                Some(format!("at {}, {why}", node.role)),
+            );
+        }
+    }
+    books
+}
+
 /// Why the wanted steps aren't all judged.
-fn gap(course: &Course, members: &Members, is_wanted: &dyn Fn(&Step) -> bool) -> Option<String> {
+fn gap(course: &Course, is_wanted: &dyn Fn(&Step) -> bool) -> Option<String> {
     let of_step =
         |(index, step): (usize, &Step)| match course.stages.iter().find(|stage| stage.index == index) {
-            Some(stage) if stage.known.iter().any(|harm| harm.kind == Kind::Blocked) => {
+            // A power loss that the old version doesn't return from can't be worse in the new one.
+            Some(stage)
+                if !matches!(step, Step::PowerLoss(_))
+                    && stage.known.iter().any(|harm| harm.kind == Kind::Blocked) =>
+            {
                 Some(format!("the servers don't get healthy {}, also without the change", question(step).1))
             }
             Some(stage) => stage.doubt.clone(),
@@ -151,24 +220,28 @@ fn gap(course: &Course, members: &Members, is_wanted: &dyn Fn(&Step) -> bool) ->
                 order(step).split(',').next().unwrap_or_default()
             )),
         };
-    let unapplied = members.unapplied.first().map(|what| format!("this isn't applied: {what}"));
     let steps = || course.steps.iter().enumerate().filter(|(_, step)| is_wanted(step)).find_map(of_step);
-    unapplied.or(course.unseen.first().cloned()).or_else(steps)
+    course.unseen.first().cloned().or_else(steps)
 }
 
 /// The answer to whether the change makes anything worse.
-fn worse(course: &Course, gap: Option<String>) -> String {
+fn worse(course: &Course, gap: Option<&String>) -> String {
     let is_worse = |stage: &&Stage| {
         !is_back(&stage.step)
             && (is_away(&stage.step) || stage.harms.first().is_some_and(|harm| harm.kind == Kind::Size))
     };
     let sizes = course.largest.map(|bytes| format!("values of up to {} kB", bytes / 1000));
-    let away = course.steps.iter().any(is_away).then(|| "a member away".to_owned());
-    let tried = Vec::from_iter(away.into_iter().chain(sizes)).join(", or with ");
+    let away = course.steps.iter().filter(|step| is_away(step)).map(|step| match step {
+        Step::PowerLoss(_) => "a power loss".to_owned(),
+        _ => "a member away".to_owned(),
+    });
+    let mut tried = Vec::from_iter(away.chain(sizes));
+    tried.dedup();
+    let tried = tried.join(", or with ");
     match (first(course.stages.iter().filter(is_worse)), gap) {
         (Some(harm), _) => format!("yes. {harm}"),
         (None, Some(gap)) => format!("not known: {gap}"),
-        (None, None) if tried.is_empty() => "not known: no changed service has a member to spare".to_owned(),
+        (None, None) if tried.is_empty() => "not known: no changed service has met a fault".to_owned(),
         (None, None) => format!("not with {tried}"),
     }
 }
@@ -183,7 +256,7 @@ fn of_stage(course: &Course, stage: &Stage, requires_rollback: bool) -> Answer {
         cause: cause(harm),
         headline: headline(stage, harm),
         evidence: harm.evidence.clone(),
-        is_outage: !matches!(harm.kind, Kind::Law(..)),
+        is_outage: !matches!(harm.kind, Kind::Law(..) | Kind::Effects(_)),
         ..Broken::graded(severity)
     }));
     let answer = Answer {
@@ -223,8 +296,10 @@ fn overview(course: &Course, requires_rollback: bool) -> Vec<StageOverview> {
         }
         let is_new = services.iter().all(|(_, versions)| *versions == [Version::New]);
         let mut shown = services.clone();
-        if let Step::Stop(node) | Step::Crash(node) = &stage.step {
-            set(&mut shown, node, &[]);
+        match &stage.step {
+            Step::Stop(node) | Step::Crash(node) => set(&mut shown, node, &[]),
+            Step::PowerLoss(nodes) => nodes.iter().for_each(|node| set(&mut shown, node, &[])),
+            _ => {}
         }
         let harmed = match () {
             () if stage.doubt.is_some() => Health::NotJudged,
@@ -238,8 +313,11 @@ fn overview(course: &Course, requires_rollback: bool) -> Vec<StageOverview> {
         };
         let operations = BTreeMap::from([
             ("health".to_owned(), health(|kind| *kind == Kind::Blocked)),
-            ("requests".to_owned(), health(|kind| matches!(kind, Kind::Size | Kind::Failing | Kind::Outage))),
-            ("laws".to_owned(), health(|kind| matches!(kind, Kind::Law(..)))),
+            (
+                "requests".to_owned(),
+                health(|kind| matches!(kind, Kind::Certificate | Kind::Size | Kind::Failing | Kind::Outage)),
+            ),
+            ("laws".to_owned(), health(|kind| matches!(kind, Kind::Law(..) | Kind::Effects(_)))),
         ]);
         let kind = match () {
             () if is_back(&stage.step) => StageKind::RolledBack,

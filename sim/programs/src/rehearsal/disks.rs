@@ -29,10 +29,7 @@ pub(crate) fn replace(
 ) {
     let inherited = || {
         let mut files = if kept.is_empty() { Vec::new() } else { written(kept) };
-        for [from, to] in moved {
-            let own = written(std::slice::from_ref(from)).into_iter();
-            files.extend(own.map(|(path, entry)| (path.replacen(from, to, 1), entry)));
-        }
+        files.extend(moved.iter().flat_map(|[from, to]| self::moved(from, to)));
         files
     };
     let files = predecessor.map(|other| control::on(other, inherited));
@@ -48,14 +45,24 @@ fn empty(node: NodeIndex) {
     });
 }
 
+/// What programs have written to the folder `from` of the current node, as if that were `to`.
+pub(crate) fn moved(from: &str, to: &str) -> Vec<(String, Entry)> {
+    written(&[from.to_owned()]).into_iter().map(|(path, entry)| (path.replacen(from, to, 1), entry)).collect()
+}
+
 /// What programs have written to these `folders` of the current node.
 pub(crate) fn written(folders: &[String]) -> Vec<(String, Entry)> {
     let filled = volume::status("/").map(|root| root.attributes.born).unwrap_or_default();
     let is_kept = |path: &str| {
         let is_below = |folder: &str| Path::new(path).starts_with(folder);
+        // A volume may lie within a temporary folder.
+        let is_temporary = |folder: &str| {
+            ["/dev", "/run", "/tmp"]
+                .into_iter()
+                .any(|own| is_below(own) && !Path::new(folder).starts_with(own))
+        };
         // Python's caches belong to the old sources.
-        folders.iter().any(|folder| is_below(folder))
-            && !["/dev", "/run", "/tmp"].into_iter().any(is_below)
+        folders.iter().any(|folder| is_below(folder) && !is_temporary(folder))
             && !path.contains("/__pycache__")
     };
     let all = volume::all()

@@ -19,8 +19,7 @@ use sim::plan::Plan;
 use std::path::Path;
 use std::time::Instant;
 use survive::answer::Answer;
-use survive::members::{Rehearsal, Stopped, Verdict};
-use survive::rollout::Summary;
+use survive::members::{ACCEPT, Rehearsal, Stopped, Verdict};
 use survive::shards::About;
 use survive::start::Start;
 
@@ -61,6 +60,16 @@ fn check_flags(SurviveArgs { only, check, shard, dump, rules, .. }: &SurviveArgs
         }
         None => Ok(()),
     }
+}
+
+/// Refuses the setting that the rehearsal of an application would ignore.
+pub(super) fn check_settings(plan: &Plan) -> Result<()> {
+    let is_unset = plan.settings.get(ACCEPT).is_none_or(String::is_empty);
+    ensure!(
+        is_unset,
+        "`{ACCEPT}` is for a cluster or a pipeline: an application has `accept` lines in its rules file"
+    );
+    Ok(())
 }
 
 /// Both versions compared, the new one's description, and the checkout that has the old one's files.
@@ -117,16 +126,13 @@ pub(in crate::commands::survive) fn rehearse(
     outline.iter().for_each(|line| say(program, line));
     files::make_folders(&files::files_of(arguments))?;
     let Some(opened) = open(program, arguments, new)? else { return Ok(Exit::NothingRan) };
-    let Members { plans, roles, unapplied, .. } = &rehearsal.members;
+    let plans = &rehearsal.members.plans;
     let mut notes = opened.described.notes.clone();
     let ran = software::of(&programs::software(&plans[1], program.stack.as_ref()));
     notes.extend(crate::run::conclusion::summary(&ran));
     let keep = |plan: &mut Plan| checkout.iter().for_each(|checkout| checkout.store(plan, true));
-    let verdict = match roles.is_empty() {
-        true => Ok(unchanged(from, unapplied)),
-        false => rehearsal.rehearse(&opened.system, &keep, &|line| say(program, line)),
-    };
-    let Verdict { summary, stages, answers, unusable, run, is_decided } = match verdict {
+    let verdict = rehearsal.rehearse(&opened.system, from, &keep, &|line| say(program, line));
+    let Verdict { summary, stages, answers, unusable, run, is_decided, .. } = match verdict {
         Err(error) if error.is::<Stopped>() => return Ok(opened.stopped()),
         verdict => verdict?,
     };
@@ -170,7 +176,7 @@ pub(crate) fn begin_with(program: &Program, fuzz: &FuzzArgs, mut selection: Sele
     );
     let arguments =
         SurviveArgs { system: file.clone(), compose: fuzz.compose.clone(), ..SurviveArgs::default() };
-    let Members { plans: [old, new], roles, unapplied, .. } =
+    let Members { plans: [old, mut new], roles, unapplied, replacements, .. } =
         read(program, &arguments, from)?.rehearsal.members;
     if let Some(what) = unapplied.first() {
         bail!("this difference can't be rolled out: {what}");
@@ -180,19 +186,7 @@ pub(crate) fn begin_with(program: &Program, fuzz: &FuzzArgs, mut selection: Sele
     scenario.settings.retain(|name, _| !is_changed(name));
     scenario.settings.extend(old.settings.into_iter().filter(|(name, _)| is_changed(name)));
     scenario.secrets.extend(old.secrets);
+    new.settings.extend(replacements);
     rolling::declare(&mut scenario.settings, &new.settings, &roles, program.stack.as_ref());
     Ok(selection)
-}
-
-/// The verdict if no node differs from the version `from`, apart from what is `unapplied`.
-fn unchanged(from: &str, unapplied: &[String]) -> Verdict {
-    let summary = match unapplied.first() {
-        None => Summary::unchanged(from, false, &[]),
-        Some(what) => {
-            let answer = ("Can it roll out?".to_owned(), format!("not known. This isn't applied: {what}"));
-            Summary { answers: vec![answer], ..Summary::default() }
-        }
-    };
-    let (stages, answers, unusable, run) = Default::default();
-    Verdict { summary, stages, answers, unusable, run, is_decided: unapplied.is_empty() }
 }
