@@ -1,5 +1,5 @@
 //! Measures checks: against Porcupine's times in the manifest of public histories, against our own plain
-//! search in the same run, and on a queue of a million operations.
+//! search in the same run, and on long histories of many clients.
 //!
 //! Each time is CPU time: the shortest of several runs of a single-threaded check. It includes building the
 //! order of an `ok`, but not reading the files.
@@ -10,12 +10,8 @@ use std::collections::BTreeMap;
 use std::hint::black_box;
 use std::time::{Duration, Instant};
 
-use hogwash_invariants::linearizability::models::{
-    Queue, QueueCall, QueueReturn, Register, RegisterCall, RegisterReturn,
-};
-use hogwash_invariants::linearizability::{
-    Checker, History, HistoryOf, Model, OperationId, Strategy, Verdict, check,
-};
+use hogwash_invariants::linearizability::models::{Register, RegisterCall, RegisterReturn};
+use hogwash_invariants::linearizability::{Checker, History, HistoryOf, OperationId, Strategy, check};
 
 #[path = "../tests/linearizability/nh.rs"]
 #[expect(dead_code, reason = "the tests use more of it")]
@@ -30,7 +26,6 @@ const TIME_PER_CHECK: Duration = Duration::from_millis(60);
 
 fn main() {
     public_histories();
-    fifo_queues();
     long_registers();
 }
 
@@ -39,9 +34,11 @@ fn public_histories() {
     let mut groups: BTreeMap<String, Group> = BTreeMap::new();
     for known in nh::manifest(&folder) {
         let recorded = nh::read(&folder.join(&known.file));
-        let (ours, verdict) = recorded.work(&mut Measure(Checker::new()));
+        let measure =
+            |checker: Checker| shortest(|| checker.check(&recorded.register, black_box(&recorded.history)));
+        let (ours, verdict) = measure(Checker::new());
         let plain = Checker::new().strategy(Strategy::Plain).budget_steps(PLAIN_BUDGET_STEPS);
-        let (plain, plain_verdict) = recorded.work(&mut Measure(plain));
+        let (plain, plain_verdict) = measure(plain);
         assert_ne!(verdict.is_linearizable(), Some(!known.is_linearizable), "{} is wrong", known.file);
         let folder = known.file.split('/').next().unwrap_or_default().to_owned();
         let group = groups.entry(folder).or_default();
@@ -56,7 +53,7 @@ fn public_histories() {
             group.porcupine += porcupine;
             group.to_porcupine.add(ratio(ours, porcupine));
         }
-        if ours > Duration::from_millis(1) || known.file.starts_with("kv/") {
+        if ours > Duration::from_millis(1) {
             println!(
                 "{:60} ours {ours:>10.1?}  plain {plain:>10.1?}  Porcupine {:?} ns",
                 known.file, known.porcupine_ns
@@ -77,17 +74,6 @@ fn public_histories() {
             group.plain_undecided,
             group.porcupine,
         );
-    }
-}
-
-/// The shortest time that a check takes.
-struct Measure(Checker);
-
-impl nh::Work for Measure {
-    type Output = (Duration, Verdict);
-
-    fn on<M: Model>(&mut self, model: &M, history: &HistoryOf<M>) -> Self::Output {
-        shortest(|| self.0.check(model, black_box(history)))
     }
 }
 
@@ -156,24 +142,6 @@ fn ratio(one: Duration, other: Duration) -> f64 {
     one.as_secs_f64() / other.as_secs_f64()
 }
 
-/// Queues of growing length: the time per operation should remain constant.
-fn fifo_queues() {
-    println!();
-    for operations in [10_000, 100_000, 1_000_000] {
-        for has_empties in [false, true] {
-            let history = queue_history(operations, has_empties);
-            let (time, verdict) = shortest(|| check(&Queue::new(), black_box(&history)));
-            assert_eq!(verdict.is_linearizable(), Some(true), "the queue works");
-            println!(
-                "FIFO, {:>9} operations{}: {time:>8.1?}, {:.0} ns each",
-                history.len(),
-                if has_empties { " with empty answers and lost replies" } else { "" },
-                time.as_secs_f64() * 1e9 / history.len() as f64,
-            );
-        }
-    }
-}
-
 /// Registers with few values, which need a search, under many clients, some of which lose replies.
 fn long_registers() {
     println!();
@@ -233,40 +201,4 @@ fn applied(value: &mut Option<u8>, call: &RegisterCall<u8>) -> RegisterReturn<u8
         }
         RegisterCall::CompareAndSet { .. } => RegisterReturn::Kept,
     }
-}
-
-/// A correct queue with eight concurrent clients. Each operation takes effect at its call, and returns after
-/// the calls of up to seven others.
-fn queue_history(operations: u64, has_unknown: bool) -> HistoryOf<Queue<u64>> {
-    let mut history = History::new();
-    let mut inside = std::collections::VecDeque::new();
-    let mut under_way = std::collections::VecDeque::new();
-    let mut random = 0x9E37_79B9_7F4A_7C15_u64;
-    for number in 0..operations {
-        random ^= random << 13;
-        random ^= random >> 7;
-        random ^= random << 17;
-        let is_dequeue =
-            random % 1000 < if has_unknown { 505 } else { 495 } && (has_unknown || !inside.is_empty());
-        let (call, returned) = if is_dequeue {
-            (QueueCall::Dequeue, QueueReturn::Dequeued(inside.pop_front()))
-        } else {
-            inside.push_back(number);
-            (QueueCall::Enqueue(number), QueueReturn::Enqueued)
-        };
-        let id = history.call(call);
-        // Some replies get lost.
-        if !(has_unknown && random >> 32 & 1023 == 0) {
-            under_way.push_back((id, returned));
-        }
-        if under_way.len() == 8 {
-            let index = usize::try_from(random >> 20 & 7).unwrap_or_default();
-            let (id, returned) = under_way.remove(index).expect("there are eight under way");
-            history.returned(id, returned).expect("it returns once");
-        }
-    }
-    for (id, returned) in under_way {
-        history.returned(id, returned).expect("it returns once");
-    }
-    history
 }

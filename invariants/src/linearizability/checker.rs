@@ -8,7 +8,7 @@ use super::model::Model;
 use super::partition::{Partition, partitions};
 use super::problem::{Problem, Transitions};
 use super::search::{Progress, Search};
-use super::verdict::{Decision, Stuck, Verdict, Violation};
+use super::verdict::{Decision, Verdict, Violation};
 
 /// Enough for every public history that we know; a step takes tens of nanoseconds and bytes.
 const BUDGET_DEFAULT: u64 = 1 << 24;
@@ -94,38 +94,6 @@ impl Checker {
             Err(verdict) => return verdict,
         }
         Verdict::Linearizable { order: merged(history, orders) }
-    }
-
-    /// The longest prefix with an explanation, and the operation that has none, even if
-    /// [`check`](Self::check) would report a shortcut's pattern. `None` if the history is linearizable or the
-    /// budget runs out.
-    ///
-    /// # Panics
-    /// If the model breaks the promise of its [`Model::effect`].
-    pub fn longest_prefix<M: Model>(&self, model: &M, history: &HistoryOf<M>) -> Option<Stuck> {
-        let by = |strategy| self.strategy(strategy).check(model, history);
-        let verdict = match by(Strategy::JustInTime) {
-            Verdict::Undecided { .. } => by(Strategy::DepthFirst),
-            decided => decided,
-        };
-        match verdict {
-            Verdict::Violated(Violation::Stuck(stuck)) => Some(stuck),
-            _ => None,
-        }
-    }
-
-    /// Decides one part by search.
-    pub(crate) fn decide<M: Model>(
-        &self,
-        model: &M,
-        key: &M::Key,
-        part: Partition<'_, M::Call, M::Return>,
-    ) -> Option<Decision> {
-        match self.compete(vec![Contest::new(model, key, part)]) {
-            Ok(mut orders) => orders.pop().map(Decision::Linearizable),
-            Err(Verdict::Violated(violation)) => Some(Decision::Violated(violation)),
-            Err(_) => None,
-        }
     }
 
     /// Alternates between the searches of all parts, so that a quick failure ends the whole check.

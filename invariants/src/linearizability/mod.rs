@@ -35,8 +35,8 @@
 //! # Method
 //! The problem is NP-complete, so there are several methods, the cheapest first:
 //! 1. Split the history by [`Model::key`], and decide each part alone.
-//! 2. Use the model's [`Model::shortcut`], if it has one for this history. It takes nearly linear time: [`fifo`] for
-//!    queues with different items, [`chains`] for registers and stores whose reads identify the writes that they saw.
+//! 2. Use the model's [`Model::shortcut`], if it has one for this history. It takes nearly linear time:
+//!    [`chains`] does so for registers whose reads identify the writes that they saw.
 //! 3. Run two general searches in turns: one along time, which keeps every explanation of the past that isn't covered
 //!    by another, and a depth-first one with a cache.
 //!
@@ -46,7 +46,7 @@
 //! # What a verdict proves
 //! [`Verdict::Linearizable`] has an order, which [`validate`] checks in linear time with separate code. A
 //! [`Violation`] names the operations that contradict each other, or the longest prefix with an explanation and the
-//! operation that doesn't fit. [`Checker::longest_prefix`] finds the latter for any violation.
+//! operation that doesn't fit.
 //!
 //! # Conventions
 //! Collections of histories differ in these, and each can change a verdict:
@@ -56,10 +56,8 @@
 //!   the latter. If it is known to have happened but not with which answer: [`History::returned_something`].
 //! - **Reading nothing** is not reading something unknown, and the **initial value** is the model's: see
 //!   [`models::Register`].
-//! - **Taking nothing** from a queue says that it was empty: see [`models::QueueReturn::Dequeued`].
 
 pub mod chains;
-pub mod fifo;
 pub mod models;
 
 mod checker;
@@ -73,7 +71,6 @@ mod partition;
 mod problem;
 mod search;
 mod slots;
-mod texts;
 mod validate;
 mod verdict;
 

@@ -2,8 +2,8 @@
 
 use std::fmt::{self, Debug};
 
+use super::chains;
 use super::history::{History, OperationId};
-use super::{chains, fifo};
 
 /// The result of a check.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,8 +37,6 @@ pub enum Decision {
 pub enum Violation {
     /// There is an explanation up to a return, but not for that return.
     Stuck(Stuck),
-    /// A FIFO queue misbehaved.
-    Queue(fifo::Pattern),
     /// Reads contradict every order of the writes.
     Chain(chains::Pattern),
 }
@@ -77,7 +75,6 @@ impl Violation {
     pub fn operations(&self) -> Vec<OperationId> {
         match self {
             Self::Stuck(stuck) => vec![stuck.operation],
-            Self::Queue(pattern) => pattern.operations(),
             Self::Chain(pattern) => pattern.operations(),
         }
     }
@@ -103,7 +100,6 @@ impl fmt::Display for Violation {
                 )?;
                 write!(formatter, "); just before, the state could be {}", stuck.states.join(" or "))
             }
-            Self::Queue(pattern) => write!(formatter, "{pattern}"),
             Self::Chain(pattern) => write!(formatter, "{pattern}"),
         }
     }

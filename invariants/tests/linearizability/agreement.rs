@@ -1,15 +1,14 @@
 //! For small histories, every strategy gives the same verdict as brute force, for each model.
 
-use hogwash_invariants::linearizability::models::{
-    Counter, Lock, Queue, Register, RegisterCall, Registers, Store, StoreCall, StoreReturn,
-};
+use crate::counter::Counter;
+use hogwash_invariants::linearizability::models::{Register, RegisterCall};
 use hogwash_invariants::linearizability::{
     Checker, History, HistoryOf, Interval, Model, OperationId, Strategy as Searches, Stuck, Verdict,
     Violation, validate,
 };
 use proptest::prelude::*;
 
-use crate::random::{self, Object, StoreOf, Texts};
+use crate::random::{self, Object};
 
 /// Small enough for brute force.
 const OPERATIONS_MAX: usize = 7;
@@ -29,38 +28,8 @@ proptest! {
     }
 
     #[test]
-    fn searches_agree_with_brute_force_on_stores(bytes in bytes()) {
-        agree(&StoreOf(Texts::ToldApart), &bytes)?;
-        agree(&StoreOf(Texts::Alike), &bytes)?;
-    }
-
-    #[test]
-    fn searches_agree_with_brute_force_on_queues_of_unique_items(bytes in bytes()) {
-        agree(&Queue::<u8>::new(), &bytes)?;
-    }
-
-    #[test]
-    fn searches_agree_with_brute_force_on_queues_of_equal_items(bytes in bytes()) {
-        agree(&Queue::<i8>::new(), &bytes)?;
-    }
-
-    #[test]
-    fn searches_agree_with_brute_force_on_locks_counters_and_transactions(bytes in bytes()) {
-        agree(&Lock::<u8>::new(), &bytes)?;
+    fn searches_agree_with_brute_force_on_counters(bytes in bytes()) {
         agree(&Counter, &bytes)?;
-        agree(&Registers::holding(Some(0_u8)), &bytes)?;
-    }
-
-    #[test]
-    #[ignore = "slow: it tries many inputs"]
-    fn a_queue_pattern_is_wrong_without_the_rest_of_the_history(bytes in bytes()) {
-        let queue = Queue::<u8>::new();
-        let history = random::history(&queue, &bytes, 12);
-        if let Verdict::Violated(violation @ Violation::Queue(_)) = Checker::new().check(&queue, &history) {
-            let named = violation.operations();
-            let alone = relaxed(&history, |id, _| if named.contains(&id) { Keep::AsItIs } else { Keep::Nothing });
-            prop_assert_eq!(plain(&queue, &alone), Some(false), "{}", violation.describe(&history));
-        }
     }
 
     #[test]
@@ -68,9 +37,6 @@ proptest! {
         let register = Register::<u16>::new();
         let is_update = |call: &RegisterCall<u16>| !matches!(call, RegisterCall::Read);
         chain_pattern_is_wrong(&register, &random::history(&register, &bytes, 10), is_update)?;
-        let store = StoreOf(Texts::ToldApart);
-        let is_update = |call: &StoreCall| !matches!(call, StoreCall::Get { .. });
-        chain_pattern_is_wrong(&store, &random::history(&store, &bytes, 10), is_update)?;
     }
 }
 
@@ -83,35 +49,7 @@ proptest! {
     fn larger_histories_get_the_verdict_of_the_plain_search(bytes in prop::collection::vec(any::<u8>(), 150..400)) {
         agree_with_plain(&Register::<u8>::new(), &bytes)?;
         agree_with_plain(&Register::<u16>::new(), &bytes)?;
-        agree_with_plain(&StoreOf(Texts::ToldApart), &bytes)?;
-        agree_with_plain(&StoreOf(Texts::Alike), &bytes)?;
-        agree_with_plain(&Queue::<u8>::new(), &bytes)?;
-        agree_with_plain(&Lock::<u8>::new(), &bytes)?;
-    }
-}
-
-/// Found by the property above: the append comes first, then the put, which explains all gets.
-#[test]
-fn a_put_that_never_returned_can_wipe_out_an_append_though_it_leaves_the_text_as_it_was() {
-    let key = || "x".to_owned();
-    let append = |value: &str| StoreCall::Append { key: key(), value: value.to_owned() };
-    let operation =
-        |call, returned, called_at, returned_at| Interval { call, returned, called_at, returned_at };
-    let get = |called_at| {
-        let value = StoreReturn::Value("b".to_owned());
-        operation(StoreCall::Get { key: key() }, Some(value), called_at, Some(called_at + 1))
-    };
-    let history = History::from_intervals(vec![
-        operation(append("a"), Some(StoreReturn::Done), 1, Some(10)),
-        operation(StoreCall::Put { key: key(), value: String::new() }, None, 2, None),
-        operation(append("b"), Some(StoreReturn::Done), 3, Some(4)),
-        get(5),
-        get(11),
-    ]);
-    let history = history.expect("time goes on");
-    for searches in [Searches::Portfolio, Searches::JustInTime, Searches::DepthFirst, Searches::Plain] {
-        let verdict = Checker::new().strategy(searches).check(&Store, &history);
-        assert_eq!(verdict.is_linearizable(), Some(true), "{searches:?} says {verdict:?}");
+        agree_with_plain(&Counter, &bytes)?;
     }
 }
 

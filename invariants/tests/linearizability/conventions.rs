@@ -1,13 +1,11 @@
 //! The checker's guarantees besides the verdict: conventions that have inverted verdicts in other checkers,
 //! limits, and readable explanations.
 
-use hogwash_invariants::linearizability::models::{
-    Counter, CounterCall, CounterReturn, Lock, LockCall, LockReturn, Queue, QueueCall, QueueReturn, Register,
-    RegisterCall, RegisterReturn, Store, StoreCall, StoreReturn,
-};
+use crate::counter::{Counter, CounterCall, CounterReturn};
+use hogwash_invariants::linearizability::models::{Register, RegisterCall, RegisterReturn};
 use hogwash_invariants::linearizability::{
     Checker, Effect, History, HistoryError, HistoryOf, Interval, Model, OperationId, Strategy, Verdict,
-    Violation, check, validate,
+    check, validate,
 };
 
 const STRATEGIES: [Strategy; 4] =
@@ -83,64 +81,6 @@ fn what_did_not_happen_cannot_explain_a_read_and_what_is_unknown_can() {
     let mut refused = unknown.clone();
     refused.did_not_happen(write).unwrap();
     assert!(!verdict(&Register::new(), &refused));
-}
-
-#[test]
-fn taking_nothing_says_that_the_queue_was_empty() {
-    let mut history = History::new();
-    let enqueue = history.call(QueueCall::Enqueue('a'));
-    history.returned(enqueue, QueueReturn::Enqueued).unwrap();
-    let dequeue = history.call(QueueCall::Dequeue);
-    history.returned(dequeue, QueueReturn::Dequeued(None)).unwrap();
-    assert!(!verdict(&Queue::new(), &history));
-}
-
-#[test]
-fn an_open_dequeue_excuses_one_lost_item_and_no_more() {
-    for (lost, is_linearizable) in [(1, true), (2, false)] {
-        let mut history = History::new();
-        for item in 0..=lost {
-            let enqueue = history.call(QueueCall::Enqueue(item));
-            history.returned(enqueue, QueueReturn::Enqueued).unwrap();
-        }
-        history.call(QueueCall::Dequeue);
-        let dequeue = history.call(QueueCall::Dequeue);
-        history.returned(dequeue, QueueReturn::Dequeued(Some(lost))).unwrap();
-        assert_eq!(verdict(&Queue::new(), &history), is_linearizable);
-    }
-}
-
-/// The append that is called first also returns first, but the put may have overwritten it. Only the second
-/// append can be what both gets saw.
-#[test]
-fn an_append_that_a_put_wiped_out_leaves_room_for_an_equal_one() {
-    let key = || "k".to_owned();
-    let append = || StoreCall::Append { key: key(), value: "a".to_owned() };
-    let mut history = History::new();
-    let wiped = history.call(append());
-    let put = history.call(StoreCall::Put { key: key(), value: "p".to_owned() });
-    history.returned(put, StoreReturn::Done).unwrap();
-    let seen = history.call(append());
-    let first_get = history.call(StoreCall::Get { key: key() });
-    history.returned(first_get, StoreReturn::Value("pa".to_owned())).unwrap();
-    history.returned(wiped, StoreReturn::Done).unwrap();
-    history.returned(seen, StoreReturn::Done).unwrap();
-    let second_get = history.call(StoreCall::Get { key: key() });
-    history.returned(second_get, StoreReturn::Value("pa".to_owned())).unwrap();
-    assert!(verdict(&Store, &history));
-}
-
-#[test]
-fn only_the_owner_releases_a_lock() {
-    let mut history = History::new();
-    let acquire = history.call(LockCall::Acquire("a"));
-    history.returned(acquire, LockReturn::Done).unwrap();
-    let release = history.call(LockCall::Release("b"));
-    let mut refused = history.clone();
-    history.returned(release, LockReturn::Done).unwrap();
-    assert!(!verdict(&Lock::new(), &history));
-    refused.returned(release, LockReturn::Refused).unwrap();
-    assert!(verdict(&Lock::new(), &refused));
 }
 
 /// More pending operations than one or two machine words have bits.
@@ -234,51 +174,6 @@ fn a_stuck_search_names_the_prefix_and_the_states() {
          could be Some(1)\n  #2 Read -> Value(Some(2)), called at event 3, returned at event 4"
     );
     assert_eq!(history.get(lost).unwrap().returned_at(), None);
-}
-
-#[test]
-fn a_queue_pattern_reads_as_a_sentence() {
-    let mut history = History::new();
-    for item in ['a', 'b'] {
-        let enqueue = history.call(QueueCall::Enqueue(item));
-        history.returned(enqueue, QueueReturn::Enqueued).unwrap();
-    }
-    for item in ['b', 'a'] {
-        let dequeue = history.call(QueueCall::Dequeue);
-        history.returned(dequeue, QueueReturn::Dequeued(Some(item))).unwrap();
-    }
-    let Verdict::Violated(violation) = check(&Queue::new(), &history) else { panic!("it is out of order") };
-    assert_eq!(
-        violation.describe(&history).to_string(),
-        "#0 had added its item before #1 was called to add another, but #2 had taken the second before #3 was called \
-         to take the first
-  #0 Enqueue('a') -> Enqueued, called at event 0, returned at event 1
-  #1 Enqueue('b') -> Enqueued, called at event 2, returned at event 3
-  #2 Dequeue -> Dequeued(Some('b')), called at event 4, returned at event 5
-  #3 Dequeue -> Dequeued(Some('a')), called at event 6, returned at event 7"
-    );
-}
-
-#[test]
-fn the_longest_prefix_can_be_asked_for_where_a_pattern_was_found() {
-    let mut history = History::new();
-    let mut dequeues = Vec::new();
-    for item in ['a', 'b'] {
-        let enqueue = history.call(QueueCall::Enqueue(item));
-        history.returned(enqueue, QueueReturn::Enqueued).unwrap();
-    }
-    assert_eq!(Checker::new().longest_prefix(&Queue::new(), &history), None);
-    for item in ['a', 'a'] {
-        let dequeue = history.call(QueueCall::Dequeue);
-        history.returned(dequeue, QueueReturn::Dequeued(Some(item))).unwrap();
-        dequeues.push(dequeue);
-    }
-    let Verdict::Violated(Violation::Queue(_)) = check(&Queue::new(), &history) else {
-        panic!("taken twice")
-    };
-    let stuck = Checker::new().longest_prefix(&Queue::new(), &history).unwrap();
-    assert_eq!((stuck.operation, stuck.prefix.len()), (dequeues[1], 3));
-    assert_eq!(stuck.states, ["['b']"]);
 }
 
 #[test]

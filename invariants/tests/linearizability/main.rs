@@ -2,6 +2,7 @@
 
 mod agreement;
 mod conventions;
+mod counter;
 mod histories;
 mod nh;
 mod random;

@@ -6,22 +6,16 @@ mod skip;
 
 use std::path::{Path, PathBuf};
 
-use hogwash_invariants::linearizability::models::{
-    Lock, LockCall, LockReturn, Queue, QueueCall, QueueReturn, Register, RegisterCall, RegisterReturn,
-    Registers, RegistersStep, Seen, Store, StoreCall, StoreReturn,
-};
+use hogwash_invariants::linearizability::models::{Register, RegisterCall, RegisterReturn};
 use hogwash_invariants::linearizability::{
     Checker, History, HistoryOf, Interval, OrderError, Verdict, validate,
 };
 
-/// A history with its model.
+/// The history of a register.
 #[derive(Debug)]
-pub(crate) enum Recorded {
-    Register(Register<i64>, HistoryOf<Register<i64>>),
-    Registers(Registers<i64>, HistoryOf<Registers<i64>>),
-    Store(HistoryOf<Store>),
-    Queue(HistoryOf<Queue<i64>>),
-    Lock(HistoryOf<Lock>),
+pub(crate) struct Recorded {
+    pub(crate) register: Register<i64>,
+    pub(crate) history: HistoryOf<Register<i64>>,
 }
 
 /// One line of the manifest.
@@ -50,7 +44,7 @@ pub(crate) fn folder() -> Option<PathBuf> {
     None
 }
 
-/// The lines of the folder's manifest.
+/// The lines of the folder's manifest that are about a register.
 pub(crate) fn manifest(folder: &Path) -> Vec<Known> {
     let path = folder.join("MANIFEST.tsv");
     let text = std::fs::read_to_string(&path).unwrap_or_else(|error| {
@@ -59,6 +53,9 @@ pub(crate) fn manifest(folder: &Path) -> Vec<Known> {
     let mut known = Vec::new();
     for line in text.lines().skip(1).filter(|line| !line.trim().is_empty()) {
         let fields: Vec<&str> = line.split('\t').collect();
+        if !fields[1].contains("cas-register") {
+            continue;
+        }
         known.push(Known {
             file: fields[0].to_owned(),
             is_linearizable: match fields[3] {
@@ -92,63 +89,21 @@ pub(crate) fn parse(text: &str) -> Result<Recorded, String> {
     for line in lines.filter(|line| !line.trim().is_empty() && !line.starts_with('#')) {
         rows.push(Row::parse(line).ok_or_else(|| format!("line `{line}` is no operation"))?);
     }
-    Ok(match *model {
-        "etcd" | "casreg" => {
-            let register = initial.map_or_else(Register::new, Register::holding);
-            Recorded::Register(register, history(&rows, |row| register_operation(row, &mut names))?)
-        }
-        "multireg" => {
-            let registers = Registers::holding(initial);
-            Recorded::Registers(registers, history(&rows, |row| registers_operation(row, &mut names))?)
-        }
-        "kv" => Recorded::Store(history(&rows, store_operation)?),
-        "queue" => Recorded::Queue(history(&rows, |row| queue_operation(row, &mut names))?),
-        "mutex" => Recorded::Lock(history(&rows, lock_operation)?),
-        other => return Err(format!("model `{other}` is none of etcd, casreg, multireg, kv, queue, mutex")),
-    })
-}
-
-/// The same work for each model.
-pub(crate) trait Work {
-    type Output;
-
-    fn on<M: hogwash_invariants::linearizability::Model>(
-        &mut self,
-        model: &M,
-        history: &HistoryOf<M>,
-    ) -> Self::Output;
+    if !["etcd", "casreg"].contains(model) {
+        return Err(format!("model `{model}` is no register"));
+    }
+    let register = initial.map_or_else(Register::new, Register::holding);
+    Ok(Recorded { register, history: history(&rows, |row| register_operation(row, &mut names))? })
 }
 
 impl Recorded {
-    pub(crate) fn work<W: Work>(&self, work: &mut W) -> W::Output {
-        match self {
-            Self::Register(register, history) => work.on(register, history),
-            Self::Registers(registers, history) => work.on(registers, history),
-            Self::Store(history) => work.on(&Store, history),
-            Self::Queue(history) => work.on(&Queue::new(), history),
-            Self::Lock(history) => work.on(&Lock::new(), history),
-        }
-    }
-
     /// Checks the history, and validates an order.
     pub(crate) fn check(&self, checker: Checker) -> Result<Verdict, OrderError> {
-        struct Check(Checker);
-        impl Work for Check {
-            type Output = Result<Verdict, OrderError>;
-
-            fn on<M: hogwash_invariants::linearizability::Model>(
-                &mut self,
-                model: &M,
-                history: &HistoryOf<M>,
-            ) -> Self::Output {
-                let verdict = self.0.check(model, history);
-                if let Verdict::Linearizable { order } = &verdict {
-                    validate(model, history, order)?;
-                }
-                Ok(verdict)
-            }
+        let verdict = checker.check(&self.register, &self.history);
+        if let Verdict::Linearizable { order } = &verdict {
+            validate(&self.register, &self.history, order)?;
         }
-        self.work(&mut Check(checker))
+        Ok(verdict)
     }
 }
 
@@ -239,64 +194,4 @@ fn register_operation(row: &Row<'_>, names: &mut Names) -> Parsed<RegisterCall<i
         }
         _ => return row.unknown(),
     })
-}
-
-fn registers_operation(row: &Row<'_>, names: &mut Names) -> Parsed<Vec<RegistersStep<i64>>, Vec<Seen<i64>>> {
-    let mut call = Vec::new();
-    let mut seen = Vec::new();
-    if row.operation != "txn" {
-        return row.unknown();
-    }
-    // An unknown transaction wrote nothing that matters.
-    let steps = row.argument(0)?;
-    for step in steps.split(',').filter(|_| steps != "-") {
-        match step.split(':').collect::<Vec<_>>().as_slice() {
-            ["r", name, value] => {
-                call.push(RegistersStep::Read((*name).to_owned()));
-                seen.push(match *value {
-                    "?" => Seen::Unknown,
-                    value => Seen::Value(names.value_or_nil(value)),
-                });
-            }
-            ["w", name, value] => call.push(RegistersStep::Write((*name).to_owned(), names.value(value))),
-            _ => return row.unknown(),
-        }
-    }
-    Ok((call, Some(seen)))
-}
-
-fn store_operation(row: &Row<'_>) -> Parsed<StoreCall, StoreReturn> {
-    let key = row.argument(0)?.to_owned();
-    Ok(match row.operation {
-        "get" => (StoreCall::Get { key }, row.answer(1).map(|value| StoreReturn::Value(value.to_owned()))),
-        "put" => (StoreCall::Put { key, value: row.argument(1)?.to_owned() }, Some(StoreReturn::Done)),
-        "app" => (StoreCall::Append { key, value: row.argument(1)?.to_owned() }, Some(StoreReturn::Done)),
-        _ => return row.unknown(),
-    })
-}
-
-fn queue_operation(row: &Row<'_>, names: &mut Names) -> Parsed<QueueCall<i64>, QueueReturn<i64>> {
-    Ok(match row.operation {
-        "enq" => (QueueCall::Enqueue(names.value(row.argument(0)?)), Some(QueueReturn::Enqueued)),
-        "deq" => {
-            let item = |answer: &str| (answer != "e").then(|| names.value(answer));
-            (QueueCall::Dequeue, row.answer(0).map(item).map(QueueReturn::Dequeued))
-        }
-        _ => return row.unknown(),
-    })
-}
-
-fn lock_operation(row: &Row<'_>) -> Parsed<LockCall, LockReturn> {
-    let call = match row.operation {
-        "acq" => LockCall::Acquire(()),
-        "rel" => LockCall::Release(()),
-        _ => return row.unknown(),
-    };
-    let returned = match row.answer(0) {
-        None => None,
-        Some("ok") => Some(LockReturn::Done),
-        Some("fail") => Some(LockReturn::Refused),
-        Some(_) => return row.unknown(),
-    };
-    Ok((call, returned))
 }

@@ -1,10 +1,8 @@
 //! Small histories of clients of a real sequential object, drawn from bytes. Some clients lose replies or
 //! crash, and some histories have a wrong answer.
 
-use hogwash_invariants::linearizability::models::{
-    Counter, CounterCall, CounterReturn, Lock, LockCall, LockReturn, Queue, QueueCall, QueueReturn, Register,
-    RegisterCall, RegisterReturn, Registers, RegistersStep, Seen, Store, StoreCall, StoreReturn,
-};
+use crate::counter::{Counter, CounterCall, CounterReturn};
+use hogwash_invariants::linearizability::models::{Register, RegisterCall, RegisterReturn};
 use hogwash_invariants::linearizability::{History, HistoryOf, Interval, Model};
 
 /// A source of random bytes; zeros at the end.
@@ -186,159 +184,6 @@ impl Object for Register<u16> {
     }
 }
 
-/// The differences between the written texts.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Texts {
-    /// All differ, and none is a prefix of another.
-    ToldApart,
-    /// Few texts, some of them prefixes of others.
-    Alike,
-}
-
-/// A store with these texts and two keys.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct StoreOf(pub(crate) Texts);
-
-impl StoreOf {
-    fn text(self, draw: &mut Draw<'_>, number: u8) -> String {
-        match self.0 {
-            Texts::ToldApart => format!("{number}."),
-            Texts::Alike => ["a", "b", "ab", ""][usize::from(draw.below(4))].to_owned(),
-        }
-    }
-}
-
-impl Model for StoreOf {
-    type Call = StoreCall;
-    type Return = StoreReturn;
-    type State = String;
-    type Key = String;
-    type Next = Option<String>;
-
-    fn initial(&self, key: &String) -> String {
-        Store.initial(key)
-    }
-
-    fn key(&self, call: &StoreCall) -> String {
-        Store.key(call)
-    }
-
-    fn step(&self, state: &String, call: &StoreCall, returned: Option<&StoreReturn>) -> Option<String> {
-        Store.step(state, call, returned)
-    }
-
-    fn effect(
-        &self,
-        call: &StoreCall,
-        returned: Option<&StoreReturn>,
-    ) -> hogwash_invariants::linearizability::Effect {
-        Store.effect(call, returned)
-    }
-
-    fn shortcut(
-        &self,
-        partition: &hogwash_invariants::linearizability::Partition<'_, StoreCall, StoreReturn>,
-        budget_steps: u64,
-    ) -> Option<hogwash_invariants::linearizability::Decision> {
-        Store.shortcut(partition, budget_steps)
-    }
-}
-
-impl Object for StoreOf {
-    fn draw_call(&self, draw: &mut Draw<'_>, number: u8) -> StoreCall {
-        let key = ["x", "x", "y"][usize::from(draw.below(3))].to_owned();
-        match draw.below(5) {
-            0 | 1 => StoreCall::Get { key },
-            2 => StoreCall::Put { key, value: self.text(draw, number) },
-            _ => StoreCall::Append { key, value: self.text(draw, number) },
-        }
-    }
-
-    fn draw_return(&self, call: &StoreCall, draw: &mut Draw<'_>) -> StoreReturn {
-        if let StoreCall::Get { .. } = call {
-            let parts = draw.below(3);
-            StoreReturn::Value(
-                (0..parts)
-                    .map(|_| {
-                        let number = draw.below(6);
-                        self.text(draw, number)
-                    })
-                    .collect(),
-            )
-        } else {
-            StoreReturn::Done
-        }
-    }
-
-    fn answer(&self, state: &String, call: &StoreCall) -> StoreReturn {
-        if let StoreCall::Get { .. } = call { StoreReturn::Value(state.clone()) } else { StoreReturn::Done }
-    }
-}
-
-/// Distinct items; `Queue<i8>` has few.
-impl Object for Queue<u8> {
-    fn draw_call(&self, draw: &mut Draw<'_>, number: u8) -> QueueCall<u8> {
-        if draw.below(2) == 0 { QueueCall::Dequeue } else { QueueCall::Enqueue(number) }
-    }
-
-    fn draw_return(&self, call: &QueueCall<u8>, draw: &mut Draw<'_>) -> QueueReturn<u8> {
-        match call {
-            QueueCall::Enqueue(_) => QueueReturn::Enqueued,
-            QueueCall::Dequeue => QueueReturn::Dequeued(Some(draw.below(9)).filter(|item| *item < 8)),
-        }
-    }
-
-    fn answer(&self, state: &Self::State, call: &QueueCall<u8>) -> QueueReturn<u8> {
-        match call {
-            QueueCall::Enqueue(_) => QueueReturn::Enqueued,
-            QueueCall::Dequeue => QueueReturn::Dequeued(state.front().copied()),
-        }
-    }
-}
-
-impl Object for Queue<i8> {
-    fn draw_call(&self, draw: &mut Draw<'_>, _: u8) -> QueueCall<i8> {
-        match draw.below(4) {
-            0 | 1 => QueueCall::Dequeue,
-            2 => QueueCall::Enqueue(1),
-            _ => QueueCall::Enqueue(2),
-        }
-    }
-
-    fn draw_return(&self, call: &QueueCall<i8>, draw: &mut Draw<'_>) -> QueueReturn<i8> {
-        match call {
-            QueueCall::Enqueue(_) => QueueReturn::Enqueued,
-            QueueCall::Dequeue => QueueReturn::Dequeued([None, Some(1), Some(2)][usize::from(draw.below(3))]),
-        }
-    }
-
-    fn answer(&self, state: &Self::State, call: &QueueCall<i8>) -> QueueReturn<i8> {
-        match call {
-            QueueCall::Enqueue(_) => QueueReturn::Enqueued,
-            QueueCall::Dequeue => QueueReturn::Dequeued(state.front().copied()),
-        }
-    }
-}
-
-impl Object for Lock<u8> {
-    fn draw_call(&self, draw: &mut Draw<'_>, _: u8) -> LockCall<u8> {
-        let owner = draw.below(2);
-        if draw.below(2) == 0 { LockCall::Acquire(owner) } else { LockCall::Release(owner) }
-    }
-
-    fn draw_return(&self, _: &LockCall<u8>, draw: &mut Draw<'_>) -> LockReturn {
-        [LockReturn::Done, LockReturn::Refused][usize::from(draw.below(2))]
-    }
-
-    fn answer(&self, state: &Option<u8>, call: &LockCall<u8>) -> LockReturn {
-        let is_done = match call {
-            LockCall::Acquire(_) => state.is_none(),
-            LockCall::Release(owner) => *state == Some(*owner),
-        };
-        if is_done { LockReturn::Done } else { LockReturn::Refused }
-    }
-}
-
 impl Object for Counter {
     fn draw_call(&self, draw: &mut Draw<'_>, _: u8) -> CounterCall {
         match draw.below(3) {
@@ -361,45 +206,5 @@ impl Object for Counter {
             CounterCall::Add(_) => CounterReturn::Added,
             CounterCall::Read => CounterReturn::Sum(*state),
         }
-    }
-}
-
-impl Object for Registers<u8> {
-    fn draw_call(&self, draw: &mut Draw<'_>, _: u8) -> Vec<RegistersStep<u8>> {
-        (0..=draw.below(2))
-            .map(|_| {
-                let name = ["x", "y"][usize::from(draw.below(2))].to_owned();
-                match draw.below(4) {
-                    0 | 1 => RegistersStep::Read(name),
-                    value => RegistersStep::Write(name, value),
-                }
-            })
-            .collect()
-    }
-
-    fn draw_return(&self, call: &Vec<RegistersStep<u8>>, draw: &mut Draw<'_>) -> Vec<Seen<u8>> {
-        let reads = call.iter().filter(|step| matches!(step, RegistersStep::Read(_)));
-        reads
-            .map(|_| match draw.below(5) {
-                4 => Seen::Unknown,
-                value => Seen::Value(Some(value)),
-            })
-            .collect()
-    }
-
-    fn answer(&self, state: &Self::State, call: &Vec<RegistersStep<u8>>) -> Vec<Seen<u8>> {
-        let mut state = state.clone();
-        let mut seen = Vec::new();
-        for step in call {
-            match step {
-                RegistersStep::Read(name) => {
-                    seen.push(Seen::Value(Some(state.get(name).copied().unwrap_or(0))))
-                }
-                RegistersStep::Write(name, value) => {
-                    state.insert(name.clone(), *value);
-                }
-            }
-        }
-        seen
     }
 }

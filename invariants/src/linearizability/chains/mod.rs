@@ -1,7 +1,7 @@
-//! Registers and stores whose reads identify the writes that they saw: an exact check in nearly linear time.
+//! Registers whose reads identify the writes that they saw: an exact check in nearly linear time.
 //!
-//! If all written values differ, a read identifies its write; if appended texts differ and none is a prefix of
-//! another, a read contains all appends since the last put. So each operation belongs to a *chain*: a blind
+//! If all written values differ, a read identifies its write.
+//! So each operation belongs to a *chain*: a blind
 //! write, the writes that build on it, and the reads of each link. (The first chain begins with the initial
 //! value.) In every order that explains the history
 //! - a chain has the order that its reads show, and
@@ -12,17 +12,14 @@
 //! C with the latest s, and D and E that follow it; then f(D) < s(E) <= s(C), so D must both precede and follow
 //! C. (For single writes, these are the zones of Gibbons and Korach, 1997.)
 //!
-//! A write that no read saw is a chain of its own, even an append, which belongs to the chain before it. If it
-//! never returned, it is left out, since nothing depends on it.
+//! A write that no read saw is a chain of its own. If it never returned, it is left out, since nothing depends on it.
 
 mod arrange;
 mod patterns;
 mod register;
-mod store;
 
 pub use patterns::Pattern;
 pub use register::decide_register;
-pub use store::decide_store;
 
 use super::partition::Partition;
 use super::verdict::{Decision, Violation};

@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::linearizability::history::OperationId;
 
-/// Operations on a register, or on one key of a store, that contradict each other.
+/// Operations on a register that contradict each other.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Pattern<Id = OperationId> {

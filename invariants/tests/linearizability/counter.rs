@@ -1,17 +1,17 @@
-//! A counter of integers.
+//! A counter, whose histories are hard for the searches.
 
-use crate::linearizability::model::{Effect, Model};
+use hogwash_invariants::linearizability::{Effect, Model};
 
 /// A counter, initially zero. Sums wrap around.
 ///
 /// Reads that are concurrent with many additions make the check hard (it is the subset-sum problem), so let
 /// additions return the sum if you can.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Counter;
+pub(crate) struct Counter;
 
 /// A call to a counter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum CounterCall {
+pub(crate) enum CounterCall {
     /// Adds this much.
     Add(i64),
     /// Reads the sum.
@@ -20,7 +20,7 @@ pub enum CounterCall {
 
 /// A counter's answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub enum CounterReturn {
+pub(crate) enum CounterReturn {
     /// To an addition that doesn't return the sum.
     Added,
     /// To a read: the sum. To an addition: the new sum.
