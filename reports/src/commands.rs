@@ -46,6 +46,8 @@ mod show;
 mod shrink;
 #[cfg(not(any(live, hogwash_lean)))]
 pub(crate) mod survive;
+#[cfg(not(any(live, hogwash_lean)))]
+mod test;
 
 #[cfg(live)]
 mod serve;

@@ -38,6 +38,14 @@ pub(crate) fn flag(what: &'static str) -> Result<Arc<AtomicBool>> {
     Ok(stop)
 }
 
+/// Clears the [`flag`] for the next part of a command, unless a signal has set it.
+#[cfg(not(hogwash_lean))]
+pub(crate) fn reset() {
+    if let Some((stop, _)) = CURRENT.lock().unwrap_or_else(PoisonError::into_inner).as_ref() {
+        stop.store(has_come(), Ordering::Relaxed);
+    }
+}
+
 /// Leaves Ctrl-C to a child on the same terminal, while `wait` waits for that.
 pub(crate) fn ignored<T>(wait: impl FnOnce() -> T) -> T {
     static IS_OVER: AtomicBool = AtomicBool::new(false);

@@ -120,6 +120,7 @@ pub mod runner;
 #[cfg(not(live))]
 pub mod sandbox;
 pub mod scenario;
+pub mod scope;
 mod secrets;
 pub mod section;
 mod service;

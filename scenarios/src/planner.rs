@@ -14,6 +14,7 @@ use crate::kinds::{self, FieldValue, Kind};
 use crate::scenario::{
     FaultSpec, Harm, Injection, Scenario, Targets, Variant, When, is_of_own_role, stack_name,
 };
+use crate::scope::{self, Scope};
 use crate::setting;
 use crate::stratified;
 use crate::target::{Resolved, Target, draw_duration, draw_number, draw_signed, draw_whole};
@@ -94,7 +95,9 @@ pub(crate) fn plain(
         duration_ns: scenario.duration_ns,
         seed,
     };
-    let faults = scenario.faults.iter().flat_map(|fault| draw(fault, &from)).collect();
+    let scope = Scope::of(overrides)?;
+    let faults = scenario.faults.iter().flat_map(|fault| draw(fault, &from));
+    let faults = faults.filter(|fault| scope.allows(fault.inject.word())).collect();
     for fault in &scenario.faults {
         if let Harm::Change(change) = &fault.harm {
             change::add_settings(&fault.name, change, &mut settings);
@@ -121,7 +124,7 @@ pub(crate) fn plain(
         nodes,
     };
     stalls::complete(&mut plan);
-    pipeline::complete(&mut plan);
+    pipeline::complete(&mut plan, &scope);
     let open = Open::of(&mut plan, stack, &given, is_sweep);
     Ok((plan, open))
 }
@@ -156,6 +159,8 @@ pub fn overridden(
 ) -> Result<Plan, ScenarioError> {
     let (mut new, mut changed) = (plan.clone(), BTreeMap::new());
     apply(overrides, stack, &plan.settings, &mut changed, &mut new.objectives)?;
+    let scope = Scope::of(overrides)?;
+    new.faults.retain(|fault| scope.allows(fault.inject.word()));
     new.settings.extend(setting::drawn(&changed, stack, &plan.scenario, plan.seed));
     move_clocks(&mut new.nodes, start_ns(&new.settings)? - start_ns(&plan.settings)?);
     if changed.contains_key(crate::costs::COSTS) {
@@ -206,7 +211,10 @@ fn apply(
     settings: &mut BTreeMap<String, String>,
     objectives: &mut Objectives,
 ) -> Result<(), ScenarioError> {
-    for (name, value) in overrides.iter().filter(|(name, _)| name != DRAIN) {
+    for (name, value) in overrides
+        .iter()
+        .filter(|(name, _)| ![DRAIN, scope::FAULTS, scope::SWEEP_RUNS].contains(&name.as_str()))
+    {
         if name == ERRORS_FOR {
             let wrong = |_| ScenarioError::Set {
                 argument: format!("{name}={value}"),

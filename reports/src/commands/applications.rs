@@ -1,6 +1,6 @@
 //! The commands that need the importers and surveys. A lean build has `lean/applications.rs` in their place.
 
-use super::{import, review, survive};
+use super::{import, review, survive, test};
 use crate::cli::{MergeArgs, ReviewArgs};
 use crate::exit::Exit;
 use crate::program::Program;
@@ -14,6 +14,16 @@ use scenarios::store::Store;
 #[non_exhaustive]
 #[expect(clippy::large_enum_variant, reason = "there is only one")]
 pub enum ApplicationVerb {
+    /// Test a system, a change or your own tests: find out what it is, and try all that fits it
+    #[command(after_help = "\
+Examples:
+  hogwash test
+  hogwash test compose.yaml --faults partitions --time-limit 10min
+  hogwash test --from origin/main
+  hogwash test -- go test ./...
+
+It builds your images in Docker or Podman, unless --no-build forbids that. It fetches none without --pull.")]
+    Test(test::TestArgs),
     /// Declare a repository's system: write hogwash.toml, which tells all commands how it is built and run, and start it once
     #[command(after_help = "\
 Examples:
@@ -59,6 +69,7 @@ Examples:
 
 pub(super) fn run(program: &Program, verb: ApplicationVerb) -> Result<Exit> {
     match verb {
+        ApplicationVerb::Test(arguments) => test::test(program, &arguments),
         ApplicationVerb::Init(arguments) => survive::init::init(program, &arguments),
         ApplicationVerb::Survive(arguments) => survive::survive(program, &arguments),
         ApplicationVerb::Record(arguments) => survive::record::record(program, &arguments),
@@ -70,6 +81,7 @@ pub(super) fn run(program: &Program, verb: ApplicationVerb) -> Result<Exit> {
 /// The values of `--set`, if `verb` takes that flag.
 pub(super) fn overrides(verb: &mut ApplicationVerb) -> Option<&mut Vec<(String, String)>> {
     match verb {
+        ApplicationVerb::Test(arguments) => Some(&mut arguments.set),
         ApplicationVerb::Survive(arguments) => Some(&mut arguments.set),
         ApplicationVerb::Record(arguments) => Some(&mut arguments.set),
         ApplicationVerb::Init(_) | ApplicationVerb::Import(_) | ApplicationVerb::Review(_) => None,

@@ -29,10 +29,8 @@ pub use super::applications::ApplicationVerb;
 pub use crate::options::{Color, Common, MessageFormat};
 use clap::{Parser, Subcommand};
 
-/// Runs your unmodified services on a simulated network, clock and disk, injects the failures that replicas share, checks
-/// that every confirmed message arrives, and replays any failure from its seed.
-///
-/// Without a command, it runs an example: three replicas lose their shared power feed, with and without fsync.
+/// A deterministic simulator of correlated failures. It runs your unmodified services on a simulated network, clock and
+/// disk, checks that every confirmed message arrives, and replays any failure from its seed. Without a command, it runs an example.
 #[derive(Debug, Parser)]
 #[command(name = "hogwash", version, max_term_width = 110, after_help = EXIT_CODES)]
 pub struct Cli {
@@ -46,7 +44,7 @@ pub struct Cli {
 
 const EXIT_CODES: &str = "\
 Exit codes: 0 all held, or failed as expected · 1 violation · 2 usage or scenario error
-3 not deterministic · 4 nothing ran or was served · 5 undecided or not exercised, with --strict
+3 not deterministic · 4 work that isn't judged · 5 undecided or not exercised, with --strict
 101 bug in hogwash · 130 interrupted, partial results kept";
 
 /// What to do.

@@ -53,7 +53,21 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     if let Some(suites) = suites.as_ref().filter(|suites| suites.has_verdicts()) {
         return suites.fuzz();
     }
-    let selection = select(program, arguments, suites.as_ref())?;
+    run(program, arguments, suites.as_ref()).map(|(exit, _)| exit)
+}
+
+/// Runs the batch or the sweep of the scenarios that `arguments` name.
+#[cfg(not(hogwash_lean))]
+pub(super) fn of_scenarios(program: &Program, arguments: &FuzzArgs) -> Result<(Exit, Summary)> {
+    run(program, arguments, None)
+}
+
+fn run(
+    program: &Program,
+    arguments: &FuzzArgs,
+    suites: Option<&suite::Suites<'_>>,
+) -> Result<(Exit, Summary)> {
+    let selection = select(program, arguments, suites)?;
     let shrink_for = causes::time(arguments)?;
     let started = started(arguments, &selection)?;
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;
@@ -112,7 +126,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         let files = remote::publish(&program.common.store, url)?;
         eprintln!("{} of this store are in {url} now", counted(files, "file"));
     }
-    Ok(exit(program, &summary, &how, &finished))
+    Ok((exit(program, &summary, &how, &finished), summary))
 }
 
 /// Says what the systems of the batch are taken for, and which versions of known products they run. Drawn limits are in each run's own summary.
@@ -179,7 +193,11 @@ fn started(arguments: &FuzzArgs, selection: &Selection) -> Result<Started> {
     Ok(Started {
         files: selection.files.clone(),
         // The commands that repeat single runs refuse that setting.
-        set: arguments.overrides().into_iter().filter(|(name, _)| name != set::OF_SWEEPS).collect(),
+        set: arguments
+            .overrides()
+            .into_iter()
+            .filter(|(name, _)| ![set::OF_SWEEPS, scenarios::scope::SWEEP_RUNS].contains(&name.as_str()))
+            .collect(),
         seed_of_commit: seed_of_commit.transpose().map_err(anyhow::Error::msg)?,
         commit: reproduce::commit().map(str::to_owned),
         open: selection.scenarios.iter().flat_map(|one| &one.faults).any(|fault| fault.harm.kind().is_none()),

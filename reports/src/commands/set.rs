@@ -2,6 +2,7 @@
 
 use crate::cli::Verb;
 use anyhow::{Result, bail};
+use scenarios::scope;
 use sim::plan::Plan;
 use sim::stack::{SettingKind, Stack};
 
@@ -30,6 +31,7 @@ const LISTS: [&str; 12] = [
 /// If it would ignore one.
 pub(super) fn joined(mut verb: Verb, stack: &dyn Stack) -> Result<Verb> {
     let is_sweep = matches!(&verb, Verb::Fuzz(arguments) if arguments.sweep);
+    let is_application = matches!(&verb, Verb::Application(_));
     let set = match &mut verb {
         Verb::Run(arguments) => &mut arguments.set,
         Verb::Replay(arguments) => &mut arguments.set,
@@ -43,6 +45,15 @@ pub(super) fn joined(mut verb: Verb, stack: &dyn Stack) -> Result<Verb> {
     };
     if !is_sweep && set.iter().any(|(name, _)| name == OF_SWEEPS) {
         bail!("`--set {OF_SWEEPS}` needs `fuzz --sweep`, since only a sweep has dense runs");
+    }
+    if !is_sweep && set.iter().any(|(name, _)| name == scope::SWEEP_RUNS) {
+        bail!("`--set {}` needs `fuzz --sweep`", scope::SWEEP_RUNS);
+    }
+    if is_application && set.iter().any(|(name, _)| name == scope::FAULTS) {
+        bail!(
+            "`--set {}` is for `run` and `fuzz`: `test` has `--faults`, and `survive` has `--only`",
+            scope::FAULTS
+        );
     }
     *set = join(set, stack);
     Ok(verb)

@@ -22,6 +22,7 @@ pub(crate) mod record;
 mod repeat;
 pub(super) mod shards;
 
+pub(super) use choice::NoQuestion;
 pub(super) use opened::Opened;
 pub(super) use repeat::again;
 
@@ -306,11 +307,7 @@ fn ask_rest(
     let known = all.len();
     let mut all = chosen(all, questions::possible(&system.plan, Some(&start)), arguments, before);
     first.iter().for_each(|first| first.keep_in(&mut all));
-    ensure!(
-        !all.is_empty() || arguments.only.is_empty(),
-        "no question has these words; `--list --all` shows those that are known. {}",
-        choice::families_hint()
-    );
+    ensure!(!all.is_empty() || arguments.only.is_empty(), NoQuestion);
     let asked = share(&all, arguments.shard.unwrap_or_default());
     start.warnings.iter().filter(is_new).for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("asking {} …", counted(asked.len(), "question")));

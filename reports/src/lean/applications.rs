@@ -12,7 +12,7 @@ use scenarios::store::Store;
 #[non_exhaustive]
 pub enum ApplicationVerb {
     /// The commands that a lean build refuses
-    #[command(name = "survive", aliases = ["init", "record", "import", "review"], hide = true, disable_help_flag = true)]
+    #[command(name = "survive", aliases = ["test", "init", "record", "import", "review"], hide = true, disable_help_flag = true)]
     LeftOut {
         /// Their arguments
         #[arg(allow_hyphen_values = true)]

@@ -40,6 +40,8 @@ mod excuses;
 mod experiments;
 mod failing_runs;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod first_contact;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod fixes;
 mod forms;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

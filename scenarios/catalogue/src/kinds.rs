@@ -55,14 +55,14 @@ kinds! {
         ZoneLost "zone-lost:ROLE" [PowerLosses] V0_7
             "A zone of a cluster is without power.",
             effect: EndsProcesses;
-        BadConfigMap "bad-configmap:ROLE:OBJECT" [Rollouts] V0_7
+        BadConfigMap "bad-configmap:ROLE:OBJECT" [Rollouts, Config] V0_7
             "A ConfigMap gets wrong values for a while.";
-        LatentConfigMap "latent-configmap:ROLE:OBJECT" [Rollouts] V0_8
+        LatentConfigMap "latent-configmap:ROLE:OBJECT" [Rollouts, Config] V0_8
             "A mounted ConfigMap gets wrong values, and its pods restart only later.",
             effect: EndsProcesses;
-        RotatedPassword "rotated-password:ROLE" [Rollouts] V0_8
+        RotatedPassword "rotated-password:ROLE" [Rollouts, Config] V0_8
             "A store's password changes, there and in the configuration of its clients.";
-        RotatedSecret "rotated-secret:ROLE:OBJECT" [Rollouts] V0_7
+        RotatedSecret "rotated-secret:ROLE:OBJECT" [Rollouts, Config] V0_7
             "A Secret gets new values.",
             effect: EndsProcesses;
         ClusterRestart "cluster-restart" [PowerLosses, Startup] V0_7
@@ -80,7 +80,7 @@ kinds! {
         Down "down:ROLE" [Dependencies] V0_7
             "A role is stopped for 30 s.",
             effect: EndsProcesses, compared: UnderLoad { rank: 3 };
-        Unreachable "unreachable:ROLE:CALLEE" [Dependencies, Network] V0_7
+        Unreachable "unreachable:ROLE:CALLEE" [Dependencies, Network, CutLinks] V0_7
             "A link is cut.",
             effect: DropsPackets;
         Hang "hang:ROLE" [Dependencies] V0_7
@@ -154,7 +154,7 @@ kinds! {
             "A role gets its next version.";
         Rollback "rollback:ROLE" [Rollouts] V0_7
             "A role gets its next version, and then the old one again.";
-        BadConfig "bad-config:ROLE" [Rollouts] V0_7
+        BadConfig "bad-config:ROLE" [Rollouts, Config] V0_7
             "A role gets a bad configuration for a while.";
         ExpiredCertificate "expired-certificate" [Clocks] V0_7
             "A certificate has expired.";
@@ -194,12 +194,12 @@ kinds! {
         PacketLoss "packet-loss:ROLE:CALLEE" [Network] V0_7
             "A link loses packets.",
             effect: DropsPackets;
-        CrashWhileUnreachable "crash-while-unreachable:ROLE:CALLEE" [Startup] V0_7
+        CrashWhileUnreachable "crash-while-unreachable:ROLE:CALLEE" [Startup, CutLinks] V0_7
             "A role must start while it can't reach one that it uses.",
             effect: DropsPackets;
         StaleDns "stale-dns:ROLE" [Network] V0_7
             "Names lead to old addresses, while the roles that they name restart.";
-        LongUnreachable "long-unreachable:ROLE:CALLEE" [Network] V0_7
+        LongUnreachable "long-unreachable:ROLE:CALLEE" [Network, CutLinks] V0_7
             "A link is cut for five minutes.",
             effect: DropsPackets;
     }
@@ -263,7 +263,7 @@ kinds! {
             "The caller crashes just before the step.";
         CrashAfter "crash-after:STEP" [Crashes] V0_7
             "The caller crashes just after the step.";
-        UnreachableAtStep "unreachable:STEP" [Dependencies, Network] V0_7
+        UnreachableAtStep "unreachable:STEP" [Dependencies, Network, CutLinks] V0_7
             "The caller can't reach the callee.";
         UnreachableCrash "unreachable-crash:STEP" [Crashes] V0_7
             "The caller can't reach its queue, and then crashes.";

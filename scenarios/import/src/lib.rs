@@ -127,6 +127,19 @@ pub struct Project {
     pub missing_application: Option<String>,
 }
 
+/// Who puts a system to work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Load {
+    /// Users send requests to an application.
+    Requests,
+    /// The team's own producers send messages.
+    Messages,
+    /// Built-in clients use known servers.
+    Clients,
+    /// An adapter, a harness or a scenario says what is done.
+    Own,
+}
+
 /// Whether `path` is a compose file, or a folder with one.
 pub fn is_compose(path: &Path) -> bool {
     let has_one = path.is_dir() && !compose::files(path, &[]).is_empty();
@@ -225,6 +238,21 @@ impl Project {
             missing_application,
         };
         clusters::arrange(driven::arranged(project)?, arguments)
+    }
+
+    /// Who puts it to work.
+    pub fn load(&self) -> Load {
+        match () {
+            () if self.driven.is_some() => Load::Own,
+            () if !self.is_without_http() => Load::Requests,
+            () if self.pipeline.is_some() => Load::Messages,
+            () => Load::Clients,
+        }
+    }
+
+    /// Whether all its services are known products, and none is the team's own.
+    pub fn has_only_products(&self) -> bool {
+        self.services.iter().chain(&self.left_out).all(|service| service.known().is_some())
     }
 
     /// Whether built-in clients use its servers.

@@ -232,7 +232,8 @@ impl Sweep<'_> {
         mut swept: Swept,
         runs: &mut u64,
     ) -> Result<Swept, ScenarioError> {
-        let mut agenda = Agenda::new(Queue::new(true), self.dense(&first, clusters, start));
+        let mut agenda =
+            Agenda::new(Queue::new(true).within(&self.given.scope), self.dense(&first, clusters, start));
         self.open_with(dense::PLAIN, &first, start, &mut agenda, &mut swept, runs);
         let failover_ns = hurry::failover_ns(&first, clusters, &self.counter())?;
         if (self.is_over)() {
@@ -287,7 +288,7 @@ impl Sweep<'_> {
             if system.plan.is_programs() { Vec::new() } else { clusters::find(&system, &counter)? };
         let dense = self.dense(&system, &[], &census);
         let has_operations = dense.as_ref().is_some_and(Dense::has_own_operations);
-        let mut agenda = Agenda::new(Queue::new(false), dense);
+        let mut agenda = Agenda::new(Queue::new(false).within(&self.given.scope), dense);
         if has_operations {
             swept.moments = points::count(&system, &census);
             self.open_with(dense::SINGLE_OPENING, &system, &census, &mut agenda, &mut swept, runs);

@@ -1,5 +1,6 @@
 //! Completes the plan of a pipeline: the faults and troubles of its seed, its second consumers, and the [boot](sim::boot) that its seeds share.
 
+use crate::scope::{FaultClass, Scope};
 use crate::stratified;
 use invariants::messages::{AUTO, POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, TAKE_TURNS, second_of};
 use sim::boot::{BOOT, LATE, SEED, SHARED_SEED};
@@ -13,13 +14,18 @@ const SEEDS_PER_BOOT: u64 = 1024;
 /// This many neighbouring seeds have each fault once, if they take turns.
 const ROUND: usize = 3;
 
-pub(super) fn complete(plan: &mut Plan) {
+pub(super) fn complete(plan: &mut Plan, scope: &Scope) {
     if Workload::of(&plan.settings).work != Work::Flows {
         return;
     }
     let scalable = plan.settings.get(SCALABLE).cloned().unwrap_or_default();
     listed_roles(&scalable).for_each(|role| add_second(plan, role));
-    if plan.settings.get(TAKE_TURNS).is_some_and(|flag| flag == "true") {
+    if scope.names(FaultClass::Poison) {
+        plan.settings.insert(POISON.to_owned(), true.to_string());
+        plan.usual.insert(POISON.to_owned(), false.to_string());
+    }
+    // A narrow scope leaves so few faults that each seed has them all.
+    if plan.settings.get(TAKE_TURNS).is_some_and(|flag| flag == "true") && !scope.is_narrow() {
         take_turn(plan, !scalable.is_empty());
     }
     // The run would wait for a fault that follows one which this seed doesn't have.

@@ -1,33 +1,21 @@
-//! The top of `hogwash --help`: a command for each kind of system, and then all commands by their purpose.
+//! The top of `hogwash --help`: the commands that everyone needs, the uses of `test`, and the names of all others.
 
 use super::Cli;
 use clap::{Command, CommandFactory};
 use std::fmt::Write;
 
+/// The commands that lead the help.
+const MAIN: [&str; 5] = ["test", "replay", "shrink", "report", "review"];
+
 /// What a reader has, and the arguments to begin with.
-const STARTS: [(&str, &str); 7] = [
-    ("a pipeline", "fuzz compose.yaml"),
-    ("a cluster", "fuzz compose.yaml --sweep --time-limit 10min"),
-    ("an upgrade of it", "survive new.yaml --from old.yaml"),
-    ("a service or harness", "fuzz compose.yaml --sweep --time-limit 10min"),
-    ("a flaky test", "fuzz -- go test ./..."),
-    ("a claim of P^N", "review compose.yaml"),
-    ("a pull request", "survive --from origin/main"),
+const STARTS: [(&str, &str); 4] = [
+    ("a compose file", "test"),
+    ("partitions in CI", "test --faults partitions --time-limit 10min"),
+    ("a release or config push", "test --from origin/main"),
+    ("a flaky test", "test -- go test ./..."),
 ];
 
-/// A command that isn't named here is listed under [`OTHERS`].
-const GROUPS: [(&str, &[&str]); 4] = [
-    ("Test a pipeline, a cluster, a service or a flaky test", &["fuzz", "run", "import", "check", "merge"]),
-    (
-        "Go from a seed to a fix",
-        &["replay", "shrink", "explain", "report", "events", "inspect", "export", "compare"],
-    ),
-    ("Review a claim of P^N", &["review", "evidence", "calc"]),
-    ("Check a pull request, or survey an application", &["survive", "init", "record"]),
-];
-const OTHERS: &str = "Other commands";
-
-/// The command line, with its grouped help. A build lists only the commands that it has.
+/// The command line, with its short help. A build lists only the commands that it has.
 pub(crate) fn command() -> Command {
     let program = Cli::command();
     let (header, literal) = (program.get_styles().get_header(), program.get_styles().get_literal());
@@ -39,19 +27,14 @@ pub(crate) fn command() -> Command {
             let _ = write!(text, "\n{header}{heading}:{header:#}\n{lines}");
         }
     };
-    let starts = STARTS.iter().filter(|(_, words)| words.split(' ').next().and_then(find).is_some());
-    section("Start with what you have", joined(starts, |(has, words)| format!("  {has:22}hogwash {words}")));
-    let entry = |one: &Command| {
-        let (name, example) = (one.get_name(), example(one).unwrap_or_default());
-        format!("  {literal}{name:13}{literal:#}{}\n{:17}{example}", purpose(one), "")
-    };
-    for (heading, names) in GROUPS {
-        section(heading, joined(names.iter().copied().filter_map(find), entry));
-    }
-    let is_grouped = |one: &Command| GROUPS.iter().any(|(_, names)| names.contains(&one.get_name()));
-    section(OTHERS, joined(shown.iter().copied().filter(|one| !is_grouped(one)), entry));
-    section("Options", "{options}{after-help}".to_owned());
-    program.help_template(text)
+    let entry = |one: &Command| format!("  {literal}{:8}{literal:#}{}", one.get_name(), purpose(one));
+    section("Commands", joined(MAIN.into_iter().filter_map(find), entry));
+    let starts = STARTS.iter().filter(|_| find("test").is_some());
+    section("Start with what you have", joined(starts, |(has, words)| format!("  {has:26}hogwash {words}")));
+    let others = Vec::from_iter(shown.iter().map(|one| one.get_name()).filter(|name| !MAIN.contains(name)));
+    let others = joined(others.chunks(10), |names| format!("  {}", names.join("  ")));
+    section("Other commands, which `hogwash help COMMAND` explains with all flags", others);
+    program.help_template(text + "{after-help}")
 }
 
 fn joined<T>(items: impl Iterator<Item = T>, line: impl Fn(T) -> String) -> String {
@@ -64,27 +47,27 @@ fn purpose(command: &Command) -> String {
     about.split([':', ';']).next().unwrap_or_default().to_owned()
 }
 
-/// The first example in a command's own help.
-fn example(command: &Command) -> Option<String> {
-    let help = command.get_after_help()?.to_string();
-    Some(help.split_once("Examples:\n")?.1.lines().next()?.trim().to_owned())
-}
-
 #[cfg(all(test, not(any(live, hogwash_lean))))]
 mod tests {
     use super::*;
 
     #[test]
-    fn each_command_is_listed_once_with_an_example_of_itself() {
-        let help = command().render_help().to_string();
+    fn the_help_names_each_command_on_one_screen_and_leads_with_the_main_ones() {
+        let help = command().render_long_help().to_string();
+        assert!(help.lines().count() <= 32, "{help}");
         for one in Cli::command().get_subcommands() {
-            let (name, example) = (one.get_name(), example(one).unwrap_or_default());
-            assert!(example.split(' ').take(2).eq(["hogwash", name]), "{name}: `{example}`");
-            let entry = format!("\n  {name:13}{}\n{:17}{example}\n", purpose(one), "");
-            assert_eq!(help.matches(&entry).count(), 1, "{name}\n{help}");
+            assert!(help.split_whitespace().any(|word| word == one.get_name()), "{}", one.get_name());
         }
-        let mut grouped = GROUPS.iter().flat_map(|(_, names)| *names);
-        assert_eq!(grouped.find(|name| Cli::command().find_subcommand(name).is_none()), None);
+        let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1).take(MAIN.len());
+        assert!(listed.filter_map(|line| line.split_whitespace().next()).eq(MAIN), "{help}");
+    }
+
+    #[test]
+    fn each_command_has_an_example_of_itself() {
+        for one in Cli::command().get_subcommands() {
+            let help = one.get_after_help().map(ToString::to_string).unwrap_or_default();
+            assert!(help.contains(&format!("Examples:\n  hogwash {}", one.get_name())), "{help}");
+        }
     }
 
     #[test]

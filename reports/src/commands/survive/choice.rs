@@ -17,13 +17,18 @@ pub(super) fn named<'a>(questions: &'a [Question], words: &str) -> Vec<&'a Quest
     Selector::one(words).among(questions)
 }
 
-/// What `--only` takes, for the error about words that it doesn't know.
+/// What `--only` takes.
 pub(super) fn families_hint() -> String {
     format!(
         "`--only` also takes a family: {}",
         Vec::from_iter(Family::ALL.iter().map(|family| family.name())).join(", ")
     )
 }
+
+/// The error if `--only` names no question of the system.
+#[derive(Debug, thiserror::Error)]
+#[error("no question has these words; `--list --all` shows those that are known. {}", families_hint())]
+pub(crate) struct NoQuestion;
 
 /// A sentence for each `--only` that names no question of the system. `--check` says itself what it hasn't tested.
 pub(super) fn unmatched(
@@ -47,8 +52,7 @@ pub(super) fn check_words(plan: &Plan, only: &[String]) -> Result<()> {
         only.is_empty()
             || survive::questions::may_aim(plan)
             || only.iter().any(|words| !named(&possible, words).is_empty()),
-        "no question has these words; `--list --all` shows all. {}",
-        families_hint()
+        NoQuestion
     );
     Ok(())
 }

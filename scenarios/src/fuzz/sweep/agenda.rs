@@ -80,6 +80,9 @@ impl<'a> Agenda<'a> {
 
     /// The next job, and its key in the rotation. Dense runs get their share of the work.
     fn next(&mut self, system: &System, rotation: &mut Rotation) -> Option<(Job, Option<String>)> {
+        if self.queue.scope.sweep_runs.is_some_and(|most| self.chosen as u64 >= most) {
+            return None;
+        }
         let ([own, others], work) = (self.shares(system), self.work);
         let is_due = |dense: &Dense<'_>| match self.opening {
             Some(count) => dense.made < count,

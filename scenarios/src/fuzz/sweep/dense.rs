@@ -24,6 +24,7 @@ use crate::error::ScenarioError;
 use crate::fuzz::journal::Entry;
 use crate::fuzz::{RunResult, Shard, causes};
 use crate::partitions::Cluster;
+use crate::scope::Scope;
 use crate::{describe, usual};
 use aims::{Aim, Aims};
 use faults::Faults;
@@ -59,6 +60,7 @@ pub(super) struct Given<'a> {
     pub(super) open: Open,
     /// The value of [`SKIPPED`].
     pub(super) skipped: String,
+    pub(super) scope: Scope,
     /// The faults that `fuzz` gives a seed, if the sweep has them only in some runs.
     pub(super) plain_faults: Option<&'a (dyn Fn(u64) -> Vec<Fault> + Sync)>,
 }
@@ -145,6 +147,7 @@ impl<'a> Dense<'a> {
             && !given.open.choices.is_empty();
         let turns = Turns::new(subject, |style| {
             !given.skips(style)
+                && (!given.scope.is_narrow() || style.has_faults(|kind| given.scope.allows(kind.word())))
                 && (style.order != Order::Plain || given.plain_faults.is_some())
                 && (!style.is_only_load() || draws_load)
                 // A client of the scenario's has its own pace and load.
@@ -286,9 +289,10 @@ impl<'a> Dense<'a> {
         known.filter(|word| made.contains(&word.as_str()) || made == ["all"]).collect()
     }
 
-    /// Whether the next run does without this `part`, because of a failure.
+    /// Whether the next run does without this `part`, because of a failure or the scope.
     fn avoids(&self, part: &Ingredient) -> bool {
-        self.avoider.avoids(part, self.made)
+        matches!(part, Ingredient::Fault(word) if !self.given.scope.allows(word))
+            || self.avoider.avoids(part, self.made)
     }
 
     fn avoids_kind(&self, kind: Kind) -> bool {

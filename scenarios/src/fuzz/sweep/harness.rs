@@ -24,13 +24,15 @@ impl Sweep<'_> {
         mut swept: Swept,
         runs: &mut u64,
     ) -> Swept {
-        let mut agenda = Agenda::new(Queue::new(true), self.dense(system, clusters, census));
+        let mut agenda =
+            Agenda::new(Queue::new(true).within(&self.given.scope), self.dense(system, clusters, census));
         self.open_with(RUNS, system, census, &mut agenda, &mut swept, runs);
+        let planned = self.given.scope.sweep_runs.unwrap_or(RUNS).min(RUNS);
         let Some(made) = agenda.dense.as_ref().map(|dense| dense.made) else { return swept };
         if self.fills {
             self.open_with(u64::MAX, system, census, &mut agenda, &mut swept, runs);
         }
-        Swept { state: if made < RUNS { swept.state } else { State::Complete }, ..swept }
+        Swept { state: if made < planned { swept.state } else { State::Complete }, ..swept }
     }
 
     /// Whether the failure of a harness in `result` needs a fault of `plan` that its makers may not expect, in words. Antithesis

@@ -6,6 +6,7 @@ use super::{Count, Find, StyleCount};
 use crate::fuzz::journal::Entry;
 use crate::fuzz::{RunResult, causes};
 use crate::sandbox::Cut;
+use crate::scope::Scope;
 use crate::store::Broken;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -72,6 +73,7 @@ impl Record {
 #[derive(Default)]
 pub(super) struct Queue {
     is_cluster: bool,
+    pub(super) scope: Scope,
     /// By [`Strike::means`].
     records: BTreeMap<(&'static str, bool), Record>,
     /// The strikes that come before the families take turns.
@@ -103,7 +105,15 @@ impl Queue {
         Self { is_cluster, ..Self::default() }
     }
 
+    /// Makes it drop the strikes that are outside `scope`.
+    pub(super) fn within(self, scope: &Scope) -> Self {
+        Self { scope: scope.clone(), ..self }
+    }
+
     pub(super) fn add(&mut self, job: Job) {
+        if !job.strike().is_within(&self.scope) {
+            return;
+        }
         let (family, rank) = match &job {
             Job::Strike(strike) => {
                 self.counts.entry(strike.family).or_default().planned += u64::from(!strike.is_prolonged());
@@ -125,6 +135,9 @@ impl Queue {
 
     /// Adds a strike that comes before all jobs of [`Queue::add`].
     pub(super) fn open_with(&mut self, strike: Strike) {
+        if !strike.is_within(&self.scope) {
+            return;
+        }
         self.counts.entry(strike.family).or_default().planned += 1;
         self.opening.push_back(strike);
     }

@@ -5,6 +5,7 @@ use crate::error::ScenarioError;
 use crate::fuzz::{Batch, Target};
 use crate::planner;
 use crate::scenario::Scenario;
+use crate::scope::Scope;
 use sim::fault::Fault;
 use sim::plan::Plan;
 use sim::stack::Stack;
@@ -47,7 +48,9 @@ impl<'a> Setup<'a> {
         // It has no effect on a run.
         plan.usual.remove(SKIPPED);
         let skipped = plan.settings.remove(SKIPPED).unwrap_or_default();
-        let given = Given { open, skipped, plain_faults: (!plain.faults.is_empty()).then_some(plain_faults) };
+        let scope = Scope::of(overrides)?;
+        let given =
+            Given { open, skipped, scope, plain_faults: (!plain.faults.is_empty()).then_some(plain_faults) };
         given.check()?;
         Ok((plan, given, is_of_seed))
     }

@@ -5,6 +5,7 @@ use super::system::{REPLICAS_MIN, System};
 use super::times::{MILLISECOND, Pace, SECOND};
 use crate::fuzz::RunResult;
 use crate::retime::{retime, span};
+use crate::scope::Scope;
 use invariants::tolerances::{FAILOVER_OUTAGE_NS, SERVED_WITHIN_NS};
 use invariants::{errors, outages, processes, recovers, service};
 use serde::{Deserialize, Serialize};
@@ -330,6 +331,12 @@ impl Strike {
         self.down = if fault.inject.restarts() { hit } else { Vec::new() };
         self.faults.push(fault);
         Self { at_ns, over_ns: self.over_ns.max(end_ns), ..self }
+    }
+
+    /// Whether `scope` allows all its faults. A program may need its restart after a disk has failed.
+    pub(super) fn is_within(&self, scope: &Scope) -> bool {
+        let own = if self.family == Family::Disk { 1 } else { self.faults.len() };
+        self.faults.iter().take(own).all(|fault| scope.allows(fault.inject.word()))
     }
 
     /// The number of its faults.

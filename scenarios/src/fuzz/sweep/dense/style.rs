@@ -245,6 +245,16 @@ impl Style {
         self.order == Order::Bursts && matches!(self.kinds, Kinds::InTurn([[]]))
     }
 
+    /// Whether its runs have faults if only the kinds that are `allowed` are left.
+    pub(super) fn has_faults(&self, allowed: impl Fn(Kind) -> bool) -> bool {
+        match self.kinds {
+            _ if self.order == Order::Plain => true,
+            _ if self.triggers == [(Trigger::End, 1.0)] => allowed(PowerLoss),
+            Kinds::Drawn { others, .. } => others.iter().chain(&Kind::KILLS).any(|kind| allowed(*kind)),
+            Kinds::InTurn(sets) => sets.iter().copied().flatten().any(|kind| allowed(*kind)),
+        }
+    }
+
     /// Its rate of requests, if the seed has made `drawn` of the scenario's `own`, and a failover takes `failover_s`.
     pub(super) fn rate_per_s(&self, own: f64, drawn: f64, failover_s: f64) -> f64 {
         let (factor, usual) = ((drawn / own).max(0.5), own.min(RATE_PER_S));

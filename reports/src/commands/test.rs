@@ -1,0 +1,244 @@
+//! `hogwash test`: finds out what a system is, and runs each strategy that fits it.
+#![expect(clippy::disallowed_types, reason = "people wait in real time")]
+
+mod strategy;
+mod verdict;
+
+use super::survive::{NoQuestion, SurviveArgs, say};
+use super::{fuzz, survive};
+use crate::batch::exercised;
+use crate::cli::{ComposeArgs, FuzzArgs};
+use crate::entry::Entry;
+use crate::exit::Exit;
+use crate::interrupt;
+use crate::program::Program;
+use anyhow::Result;
+use clap::Args;
+use scenarios::fuzz::Summary;
+use scenarios::scope::{self, FaultClass};
+use serde_json::json;
+use sim::text::harmless;
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::Instant;
+use strategy::{SEEDS, SWEEP_RUNS, Strategy, Subject};
+use verdict::{Ended, Verdict};
+
+/// `test`.
+#[derive(Clone, Debug, Args)]
+#[non_exhaustive]
+pub struct TestArgs {
+    /// A compose file, Kubernetes manifests, their folder, or a scenario
+    #[arg(default_value = ".", conflicts_with = "program")]
+    pub path: String,
+    /// Check the change from this version of the system: a git revision such as `origin/main`, a folder or a file
+    #[arg(long, value_name = "OLD", conflicts_with = "program")]
+    pub from: Option<String>,
+    /// Inject only these kinds of fault: partitions, crashes, power, disks, clocks, poison or config, with commas between them
+    #[arg(long, value_name = "KINDS", value_delimiter = ',', conflicts_with_all = ["program", "from"])]
+    pub faults: Vec<FaultClass>,
+    /// Start no further run after this time, and sweep until then [default: a fixed amount of work]
+    #[arg(long, value_name = "DURATION", value_parser = crate::cli::duration)]
+    pub time_limit: Option<u64>,
+    /// The command that runs your tests, such as `go test ./...`, `cargo test`, `pytest`, `mvn test` or `node --test`
+    #[arg(last = true, value_name = "COMMAND")]
+    pub program: Vec<String>,
+    /// The first seed
+    #[arg(long, default_value_t = 0)]
+    pub seed: u64,
+    /// Take the first seed from a commit's hash: new for each commit, and the same on every machine
+    #[arg(long, value_name = "HASH", conflicts_with = "seed")]
+    pub seed_from_commit: Option<String>,
+    /// Change a setting of the system
+    #[arg(long, value_name = "KEY=VALUE", value_parser = crate::cli::setting)]
+    pub set: Vec<(String, String)>,
+    /// Fail (exit 5) if runs or questions were left out or undecided, apart from those of the sweep
+    #[arg(long)]
+    pub strict: bool,
+    /// Runs at once [default: the number of cores]
+    #[arg(long)]
+    pub jobs: Option<usize>,
+    /// Flags for compose files.
+    #[command(flatten)]
+    pub compose: ComposeArgs,
+}
+
+/// A call of `test`.
+struct Test<'a> {
+    program: &'a Program,
+    arguments: &'a TestArgs,
+    /// The flags of its system, which is built unless they forbid that.
+    compose: ComposeArgs,
+    seed: u64,
+    begun: Instant,
+}
+
+pub(crate) fn test(program: &Program, arguments: &TestArgs) -> Result<Exit> {
+    let seed = arguments.seed_from_commit.as_deref().map(scenarios::fuzz::seed_of_commit);
+    let seed = seed.transpose().map_err(anyhow::Error::msg)?.unwrap_or(arguments.seed);
+    let compose = ComposeArgs { wants_build: true, ..arguments.compose.clone() };
+    let mut test = Test { program, arguments, compose, seed, begun: Instant::now() };
+    let subject = test.subject()?;
+    // A build may have taken all the time.
+    test.begun = Instant::now();
+    let wanted = Vec::from_iter(BTreeSet::from_iter(arguments.faults.iter().copied()));
+    let strategies = subject.strategies(&wanted);
+    test.announce(subject, &strategies);
+    let mut verdict = Verdict { wanted, ..Verdict::default() };
+    for (index, strategy) in strategies.iter().enumerate() {
+        let surveys_left =
+            strategies[index..].iter().filter(|one| matches!(one, Strategy::Survey(_))).count();
+        let ended = match test.time_left_ns() {
+            _ if verdict.ended.iter().any(|(_, ended)| test.is_last(*ended)) => Ended::Skipped,
+            Some(0) if index > 0 => Ended::OutOfTime,
+            left_ns => {
+                if strategies.len() > 1 {
+                    say(program, &format!("\n{} …", strategy.name()));
+                }
+                // Each class of faults must get its turn.
+                let share_ns = left_ns.map(|left_ns| left_ns / surveys_left.max(1) as u64);
+                test.run(strategy, share_ns, &mut verdict.injected)?
+            }
+        };
+        verdict.ended.push((strategy.clone(), ended));
+    }
+    match verdict.lines() {
+        _ if program.json() => println!("{}", verdict.json()),
+        lines if lines.is_empty() => {}
+        lines => println!("\n{}", lines.join("\n")),
+    }
+    Ok(verdict.exit())
+}
+
+impl Test<'_> {
+    fn subject(&self) -> Result<Subject> {
+        if !self.arguments.program.is_empty() {
+            return Ok(Subject::Suite);
+        }
+        let entry = Entry::find(self.program, Path::new(&self.arguments.path), &self.compose)?;
+        match self.arguments.from {
+            Some(_) => Ok(Subject::Change),
+            None => Subject::of(self.program, &entry),
+        }
+    }
+
+    /// Says what the system is taken for, and what will be tried.
+    fn announce(&self, subject: Subject, strategies: &[Strategy]) {
+        let (word, words) = subject.words();
+        if self.program.json() {
+            let names = Vec::from_iter(strategies.iter().map(Strategy::name));
+            return println!(
+                "{}",
+                json!({"v": 1, "type": "test-started", "subject": word, "strategies": names})
+            );
+        }
+        let what = match (subject, self.arguments.path.as_str()) {
+            (Subject::Suite, _) => format!("`{}`", self.arguments.program.join(" ")),
+            (_, ".") => "this folder".to_owned(),
+            (_, path) => format!("`{path}`"),
+        };
+        say(self.program, &harmless(&format!("hogwash takes {what} for {words}, and will try:")));
+        for strategy in strategies {
+            let purpose = strategy.purpose(self.arguments.time_limit.is_some());
+            say(self.program, &format!("  {}: {purpose}", strategy.name()));
+        }
+    }
+
+    fn time_left_ns(&self) -> Option<u64> {
+        let used_ns = u64::try_from(self.begun.elapsed().as_nanos()).unwrap_or(u64::MAX);
+        self.arguments.time_limit.map(|limit_ns| limit_ns.saturating_sub(used_ns))
+    }
+
+    /// Whether no strategy follows one that has `ended` so. With a time limit, the search for further failures goes on.
+    fn is_last(&self, ended: Ended) -> bool {
+        match ended {
+            Ended::With(Exit::Violation) => self.arguments.time_limit.is_none(),
+            Ended::With(exit) => exit != Exit::Success,
+            _ => false,
+        }
+    }
+
+    /// Runs `strategy`, and adds the classes of its faults to `injected`.
+    fn run(
+        &self,
+        strategy: &Strategy,
+        limit_ns: Option<u64>,
+        injected: &mut BTreeSet<FaultClass>,
+    ) -> Result<Ended> {
+        interrupt::reset();
+        let (program, arguments) = (self.program, self.arguments);
+        match strategy {
+            Strategy::Suite => {
+                let batch = self.batch(&[], limit_ns);
+                let suite = FuzzArgs { scenarios: Vec::new(), program: arguments.program.clone(), ..batch };
+                fuzz::fuzz(program, &suite).map(Ended::With)
+            }
+            Strategy::Rehearsal | Strategy::Survey(None) => {
+                survive::survive(program, &self.survey(limit_ns)).map(Ended::With)
+            }
+            Strategy::Survey(Some((class, family))) => {
+                let survey = SurviveArgs { only: vec![family.name().to_owned()], ..self.survey(limit_ns) };
+                match survive::survive(program, &survey) {
+                    Err(error) if error.is::<NoQuestion>() => Ok(Ended::Unfit),
+                    exit => {
+                        injected.insert(*class);
+                        exit.map(Ended::With)
+                    }
+                }
+            }
+            Strategy::Poison => {
+                // Poison that no broker has taken leaves a run undecided.
+                let batch = self.batch(&[FaultClass::Poison], limit_ns);
+                let (exit, _) = fuzz::of_scenarios(program, &FuzzArgs { seeds: SEEDS, ..batch })?;
+                injected.insert(FaultClass::Poison);
+                Ok(Ended::With(exit))
+            }
+            Strategy::Seeds(classes) => {
+                let seeds = FuzzArgs { seeds: SEEDS, ..self.batch(classes, limit_ns) };
+                Ok(ended(fuzz::of_scenarios(program, &seeds)?, injected))
+            }
+            Strategy::Sweep(classes) => {
+                let mut sweep =
+                    FuzzArgs { sweep: true, seeds: 1, strict: false, ..self.batch(classes, limit_ns) };
+                match limit_ns {
+                    // Looking for causes would take time beyond the limit.
+                    Some(_) => sweep.shrink_for = Some(0),
+                    None => sweep.set.insert(0, (scope::SWEEP_RUNS.to_owned(), SWEEP_RUNS.to_string())),
+                }
+                Ok(ended(fuzz::of_scenarios(program, &sweep)?, injected))
+            }
+        }
+    }
+
+    fn batch(&self, classes: &[FaultClass], time_limit: Option<u64>) -> FuzzArgs {
+        let TestArgs { path, set, strict, jobs, .. } = self.arguments.clone();
+        let words = Vec::from_iter(classes.iter().map(|class| class.word())).join(",");
+        let only = (!classes.is_empty()).then(|| (scope::FAULTS.to_owned(), words));
+        let (set, compose) = (set.into_iter().chain(only).collect(), self.compose.clone());
+        FuzzArgs {
+            scenarios: vec![path],
+            base: self.seed,
+            set,
+            strict,
+            jobs,
+            time_limit,
+            compose,
+            ..FuzzArgs::default()
+        }
+    }
+
+    fn survey(&self, time_limit: Option<u64>) -> SurviveArgs {
+        let TestArgs { path: system, from, set, strict, jobs, .. } = self.arguments.clone();
+        let (seed, compose) = (self.seed, self.compose.clone());
+        SurviveArgs { system, from, seed, set, strict, jobs, time_limit, compose, ..SurviveArgs::default() }
+    }
+}
+
+/// How a batch has ended. One that has only lacked the time for a run with a fault takes nothing from the other strategies.
+fn ended((exit, summary): (Exit, Summary), injected: &mut BTreeSet<FaultClass>) -> Ended {
+    injected.extend(exercised::hits(&summary).keys().filter_map(|word| FaultClass::of_fault(word)));
+    match exit {
+        Exit::NothingRan if summary.without_fault == summary.runs && summary.timed_out => Ended::OutOfTime,
+        exit => Ended::With(exit),
+    }
+}

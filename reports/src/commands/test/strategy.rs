@@ -1,0 +1,187 @@
+//! What `hogwash test` takes a system for, and which strategies fit it.
+
+use crate::entry::Entry;
+use crate::program::Program;
+use anyhow::Result;
+use catalogue::Family;
+use import::{Images, Load, Project, Selection};
+use scenarios::scope::FaultClass;
+use sim::description::{Work, Workload};
+
+/// The number of seeds. A pipeline takes three to try each of its faults once.
+pub(super) const SEEDS: u64 = 6;
+/// The runs of a sweep without a time limit. With the seeds, a cluster of three in Go takes about five CPU minutes.
+pub(super) const SWEEP_RUNS: u64 = 30;
+
+/// What is tested.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Subject {
+    Suite,
+    Change,
+    /// A system, and whether Kubernetes places it on hosts.
+    System(Load, bool),
+}
+
+/// One way to choose runs.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Strategy {
+    Suite,
+    Rehearsal,
+    /// All usual questions, or those of a family, which stands for a class of faults.
+    Survey(Option<(FaultClass, Family)>),
+    /// With faults of these classes, or with any if there is none.
+    Seeds(Vec<FaultClass>),
+    Sweep(Vec<FaultClass>),
+    Poison,
+}
+
+impl Subject {
+    /// That of a system. Nothing is built for this.
+    pub(super) fn of(program: &Program, entry: &Entry) -> Result<Self> {
+        if !entry.is_deployed() {
+            let scenario = scenarios::library::find(&entry.system.to_string_lossy(), program.stack.as_ref())?;
+            let load = match Workload::of(&scenario.settings) {
+                workload if workload.is_application() => Load::Requests,
+                workload if workload.work == Work::Flows => Load::Messages,
+                _ => Load::Own,
+            };
+            return Ok(Self::System(load, false));
+        }
+        let is_kubernetes = import::is_kubernetes(&entry.system);
+        // Testing a StatefulSet as a cluster leaves all other workloads out.
+        if is_kubernetes
+            && !Project::read(&entry.system, &entry.selection(program))
+                .is_ok_and(|all| all.has_only_products())
+        {
+            return Ok(Self::System(Load::Requests, true));
+        }
+        let selection = Selection { tests_cluster: true, follows_messages: true, ..entry.selection(program) };
+        // An application may run only from its image. Copying one takes long, so the files are asked first.
+        let load = match Project::read(&entry.system, &selection).map(|project| project.load()) {
+            Ok(Load::Requests) => Load::Requests,
+            _ => {
+                let images = Images { sources: &program.images, may_build: entry.flags.may_build() };
+                Project::read_with(&entry.system, &selection, Some(images))?.load()
+            }
+        };
+        Ok(Self::System(load, is_kubernetes))
+    }
+
+    /// Its word in JSON, and what it is for people.
+    pub(super) fn words(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Suite => ("suite", "a command that runs your tests"),
+            Self::Change => ("change", "a new version, which replaces the old one"),
+            Self::System(Load::Requests, _) => ("application", "an application that takes requests"),
+            Self::System(Load::Messages, _) => ("pipeline", "a pipeline of your own producers and consumers"),
+            Self::System(Load::Clients, _) => ("servers", "servers that hogwash has a client for"),
+            Self::System(Load::Own, _) => ("driven", "a system with its own adapter, harness or scenario"),
+        }
+    }
+
+    /// The strategies that fit it and can inject `classes`, the most telling first. No class means any fault.
+    pub(super) fn strategies(self, classes: &[FaultClass]) -> Vec<Strategy> {
+        let (load, is_kubernetes) = match self {
+            Self::Suite => return vec![Strategy::Suite],
+            Self::Change => return vec![Strategy::Rehearsal],
+            Self::System(load, is_kubernetes) => (load, is_kubernetes),
+        };
+        let is_surveyed = load == Load::Requests || load == Load::Clients && !is_kubernetes;
+        let families = classes.iter().filter(|_| is_surveyed).flat_map(|class| {
+            families(*class, load, is_kubernetes).iter().map(move |family| (*class, *family))
+        });
+        let mut all = Vec::from_iter(families.map(Some).map(Strategy::Survey));
+        if load == Load::Requests {
+            all.extend(classes.is_empty().then_some(Strategy::Survey(None)));
+            return all;
+        }
+        all.extend(
+            (load == Load::Messages && classes.contains(&FaultClass::Poison)).then_some(Strategy::Poison),
+        );
+        let is_injected = |class: &FaultClass| ![FaultClass::Poison, FaultClass::Config].contains(class);
+        let injected = Vec::from_iter(classes.iter().copied().filter(is_injected));
+        if classes.is_empty() || !injected.is_empty() {
+            all.extend([Strategy::Seeds(injected.clone()), Strategy::Sweep(injected)]);
+        }
+        all
+    }
+}
+
+/// The families of questions that inject the faults of `class`.
+fn families(class: FaultClass, load: Load, is_kubernetes: bool) -> &'static [Family] {
+    match class {
+        FaultClass::Partitions if load == Load::Clients => &[Family::Partitions],
+        FaultClass::Partitions if is_kubernetes => &[Family::CutLinks, Family::Partitions],
+        FaultClass::Partitions => &[Family::CutLinks],
+        FaultClass::Crashes => &[Family::Crashes],
+        FaultClass::Power => &[Family::PowerLosses],
+        FaultClass::Disks => &[Family::Disks],
+        FaultClass::Clocks => &[Family::Clocks],
+        FaultClass::Poison => &[Family::Poison],
+        FaultClass::Config => &[Family::Config],
+        _ => &[],
+    }
+}
+
+impl Strategy {
+    /// Its name in results.
+    pub(super) fn name(&self) -> String {
+        match self {
+            Self::Suite => "tests".to_owned(),
+            Self::Rehearsal => "rehearsal".to_owned(),
+            Self::Survey(None) => "survey".to_owned(),
+            Self::Survey(Some((_, family))) => format!("survey of {}", family.name()),
+            Self::Seeds(_) => "seeds".to_owned(),
+            Self::Sweep(_) => "sweep".to_owned(),
+            Self::Poison => "poison".to_owned(),
+        }
+    }
+
+    /// What it tries.
+    pub(super) fn purpose(&self, has_time_limit: bool) -> String {
+        let faults = |classes: &[FaultClass]| match classes {
+            [] => "faults".to_owned(),
+            _ => format!("faults ({})", Vec::from_iter(classes.iter().map(|class| class.word())).join(", ")),
+        };
+        match self {
+            Self::Suite => "each test under other schedules and speeds".to_owned(),
+            Self::Rehearsal => "each stage of the rollout, and the rollback".to_owned(),
+            Self::Survey(None) => "one fault, race or duplicate at a time".to_owned(),
+            Self::Survey(Some(_)) => "one fault at a time".to_owned(),
+            Self::Seeds(classes) => format!("{SEEDS} runs, each with other {}", faults(classes)),
+            Self::Sweep(classes) if has_time_limit => {
+                format!("runs with many {} and other operations, in the time that is left", faults(classes))
+            }
+            Self::Sweep(classes) => {
+                format!("up to {SWEEP_RUNS} runs with many {} and other operations", faults(classes))
+            }
+            Self::Poison => "damaged copies of your messages, among the real ones".to_owned(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use FaultClass::*;
+
+    fn names(load: Load, classes: &[FaultClass]) -> Vec<String> {
+        Subject::System(load, false).strategies(classes).iter().map(Strategy::name).collect()
+    }
+
+    #[test]
+    fn an_application_is_surveyed_and_other_systems_get_seeds_and_then_a_sweep() {
+        assert_eq!(names(Load::Requests, &[]), ["survey"]);
+        for load in [Load::Messages, Load::Clients, Load::Own] {
+            assert_eq!(names(load, &[]), ["seeds", "sweep"]);
+        }
+    }
+
+    #[test]
+    fn a_class_of_faults_gets_only_the_strategies_that_can_inject_it() {
+        assert_eq!(names(Load::Clients, &[Partitions]), ["survey of partitions", "seeds", "sweep"]);
+        assert_eq!(names(Load::Requests, &[Partitions, Config]), ["survey of cut-links", "survey of config"]);
+        assert_eq!(names(Load::Messages, &[Poison]), ["poison"]);
+        assert!(names(Load::Own, &[Poison, Config]).is_empty());
+    }
+}
