@@ -7,7 +7,7 @@ mod failures;
 mod lines;
 mod suite;
 
-pub(crate) use suite::move_store;
+pub(crate) use suite::{Today, move_store};
 
 use super::set;
 use crate::batch::selection::{self, Selection};
@@ -53,7 +53,22 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     if let Some(suites) = suites.as_ref().filter(|suites| suites.has_verdicts()) {
         return suites.fuzz();
     }
-    let selection = select(program, arguments, suites.as_ref())?;
+    run(program, arguments, suites.as_ref()).map(|(exit, _)| exit)
+}
+
+/// Runs the batch or the sweep of the scenarios that `arguments` name.
+#[cfg(not(hogwash_lean))]
+pub(super) fn of_scenarios(program: &Program, arguments: &FuzzArgs) -> Result<(Exit, Summary)> {
+    run(program, arguments, None)
+}
+
+fn run(
+    program: &Program,
+    arguments: &FuzzArgs,
+    suites: Option<&suite::Suites<'_>>,
+) -> Result<(Exit, Summary)> {
+    let mut selection = select(program, arguments, suites)?;
+    let _builds = Today::of_all(program, selection.regressions.iter_mut().map(|(_, plan)| plan))?;
     let shrink_for = causes::time(arguments)?;
     let started = started(arguments, &selection)?;
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;
@@ -112,7 +127,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         let files = remote::publish(&program.common.store, url)?;
         eprintln!("{} of this store are in {url} now", counted(files, "file"));
     }
-    Ok(exit(program, &summary, &how, &finished))
+    Ok((exit(program, &summary, &how, &finished), summary))
 }
 
 /// Says what the systems of the batch are taken for, and which versions of known products they run. Drawn limits are in each run's own summary.
@@ -152,7 +167,9 @@ fn show_software(program: &Program, batch: &Batch, is_sweep: bool) -> Result<()>
 
 fn select(program: &Program, arguments: &FuzzArgs, suites: Option<&suite::Suites<'_>>) -> Result<Selection> {
     let faults = if arguments.sweep { Faults::OfOneStyle } else { Faults::All };
-    let import = |word: &str| crate::compose::scenario(program, word, &arguments.compose, faults);
+    let import = |word: &str| {
+        crate::compose::scenario(program, word, &arguments.compose, faults, &arguments.overrides())
+    };
     if let Some(suites) = suites {
         let selection = selection::select(program.stack.as_ref(), &suites.files(), &[], import)?;
         return Ok(Selection { regressions: Vec::new(), unreadable: Vec::new(), ..selection });
@@ -179,7 +196,11 @@ fn started(arguments: &FuzzArgs, selection: &Selection) -> Result<Started> {
     Ok(Started {
         files: selection.files.clone(),
         // The commands that repeat single runs refuse that setting.
-        set: arguments.overrides().into_iter().filter(|(name, _)| name != set::OF_SWEEPS).collect(),
+        set: arguments
+            .overrides()
+            .into_iter()
+            .filter(|(name, _)| ![set::OF_SWEEPS, scenarios::scope::SWEEP_RUNS].contains(&name.as_str()))
+            .collect(),
         seed_of_commit: seed_of_commit.transpose().map_err(anyhow::Error::msg)?,
         commit: reproduce::commit().map(str::to_owned),
         open: selection.scenarios.iter().flat_map(|one| &one.faults).any(|fault| fault.harm.kind().is_none()),
@@ -366,7 +387,7 @@ fn finished(
         "never-fired": exercised::never_fired(program, summary), "never-happened": results.idle,
         "without-effect": results.without_effect, "untested": summary.untested,
         "nothing-served": summary.nothing_served, "undecided": summary.undecided,
-        "without-fault": summary.without_fault, "sweeps": how.sweeps,
+        "without-fault": summary.without_fault, "books": summary.books, "sweeps": how.sweeps,
         "exercised": summary.exercised, "page": sweep_page(program, summary, how),
         "partitions": summary.partitions, "minorities-asked": summary.minorities_asked,
         "longest-outage": report.longest.as_ref().map(|(outage, _)| crate::forms::json::outage(*outage)), "sim-ns": summary.sim_ns,
@@ -424,6 +445,7 @@ fn show(
     }
     show_expected(program, summary, how.started);
     report.lines().iter().for_each(|line| println!("{line}"));
+    summary.books.complaint().iter().for_each(|line| println!("{}", harmless(line)));
     println!("{}", report.outcome());
     let left = counted(how.left, "run");
     if how.failed_fast && how.left > 0 {
@@ -543,11 +565,11 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
     {
         Exit::NothingRan
     } else if how.is_strict && finished.is_weak {
-        Exit::Undecided
+        Exit::Undecided.with(&summary.books)
     } else if summary.runs <= summary.without_fault + summary.undecided + summary.errors {
         // No run has passed.
         Exit::NothingRan
     } else {
-        Exit::Success
+        Exit::Success.with(&summary.books)
     }
 }

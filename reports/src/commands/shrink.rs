@@ -34,7 +34,8 @@ pub(super) const WORK: u64 = 12_000_000;
 
 pub(crate) fn shrink(program: &Program, arguments: &ShrinkArgs) -> Result<Exit> {
     let begun = Instant::now();
-    let Begun { recorded, origin } = begin(program, arguments)?;
+    let Begun { mut recorded, origin } = begin(program, arguments)?;
+    let _build = super::fuzz::Today::of(program, &mut recorded.plan)?;
     let variant = VariantOf::plan(program, &recorded.plan, origin.as_deref());
     let limit = (arguments.time_limit < u64::MAX).then(|| Duration::from_nanos(arguments.time_limit));
     let options = ShrinkOptions {
@@ -191,7 +192,7 @@ fn begin(program: &Program, arguments: &ShrinkArgs) -> Result<Begun> {
     }
     let of_scenario = arguments.variant.is_some() || arguments.seed.is_some() || !arguments.set.is_empty();
     if of_scenario || selection::is_scenario(path) {
-        let scenario = super::run::scenario(program, path, &arguments.compose)?;
+        let scenario = super::run::scenario(program, path, &arguments.compose, &arguments.set)?;
         let (variant, seed) = (arguments.variant.as_deref(), arguments.seed.unwrap_or(0));
         let plan = planner::plan(&scenario, stack, variant, seed, &arguments.set)?;
         return Ok(Begun { recorded: Recorded { plan, run: None }, origin: Some(path.to_owned()) });

@@ -22,6 +22,7 @@ pub(crate) mod record;
 mod repeat;
 pub(super) mod shards;
 
+pub(super) use choice::NoQuestion;
 pub(super) use opened::Opened;
 pub(super) use repeat::again;
 
@@ -306,11 +307,7 @@ fn ask_rest(
     let known = all.len();
     let mut all = chosen(all, questions::possible(&system.plan, Some(&start)), arguments, before);
     first.iter().for_each(|first| first.keep_in(&mut all));
-    ensure!(
-        !all.is_empty() || arguments.only.is_empty(),
-        "no question has these words; `--list --all` shows those that are known. {}",
-        choice::families_hint()
-    );
+    ensure!(!all.is_empty() || arguments.only.is_empty(), NoQuestion);
     let asked = share(&all, arguments.shard.unwrap_or_default());
     start.warnings.iter().filter(is_new).for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("asking {} …", counted(asked.len(), "question")));
@@ -438,7 +435,12 @@ fn show(program: &Program, files: &Files<'_>, survey: &Survey<'_>) -> Vec<anyhow
 }
 
 fn judge(survey: &Survey<'_>, is_whole: bool, is_strict: bool) -> Exit {
-    survey.changes().iter().for_each(|line| eprintln!("{line}"));
+    let books = &survey.start.books;
+    survey
+        .changes()
+        .iter()
+        .chain(&books.complaint())
+        .for_each(|line| eprintln!("{}", sim::text::harmless(line)));
     if survey.answers.iter().any(|answer| survey.fails(answer)) {
         Exit::Violation
     } else if let Some(limit) = survey.answers.iter().find_map(|answer| answer.limit) {
@@ -459,8 +461,8 @@ fn judge(survey: &Survey<'_>, is_whole: bool, is_strict: bool) -> Exit {
         eprintln!("error: no question was tested");
         Exit::NothingRan
     } else if is_strict && survey.fails_strictly() {
-        Exit::Undecided
+        Exit::Undecided.with(books)
     } else {
-        Exit::Success
+        Exit::Success.with(books)
     }
 }

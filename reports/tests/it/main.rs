@@ -7,6 +7,8 @@
 mod needs;
 
 mod batches;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod books;
 mod calc;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod causes;
@@ -39,6 +41,8 @@ mod excuses;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod experiments;
 mod failing_runs;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod first_contact;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod fixes;
 mod forms;

@@ -1,5 +1,6 @@
 //! What a team accepts for its flows, such as `doubled orders`.
 
+use crate::books::{Subject, UNJUDGED};
 use sim::plan::Plan;
 use sim::secrets::Mask;
 
@@ -33,12 +34,15 @@ impl Harm {
     }
 }
 
+#[derive(Default)]
 pub(super) struct Accepted {
-    entries: Vec<(Harm, String)>,
+    harms: Vec<(Harm, String)>,
+    /// The setting for all laws, which accepts any gap in the books.
+    general: crate::accepted::Accepted,
     mask: Mask,
 }
 
-fn parse(text: &str) -> Result<Vec<(Harm, String)>, String> {
+fn parse(text: &str) -> Result<Accepted, String> {
     let entry = |entry: &str| {
         let (word, topic) = entry.split_once(' ')?;
         WORDS.iter().find(|(known, _)| *known == word).map(|(_, harm)| (*harm, topic.trim().to_owned()))
@@ -50,7 +54,8 @@ fn parse(text: &str) -> Result<Vec<(Harm, String)>, String> {
         )
     };
     let entries = text.split([',', '\n']).map(str::trim).filter(|entry| !entry.is_empty());
-    entries.map(|text| entry(text).ok_or_else(|| wrong(text))).collect()
+    let harms = entries.map(|text| entry(text).ok_or_else(|| wrong(text))).collect::<Result<_, _>>()?;
+    Ok(Accepted { harms, ..Accepted::default() })
 }
 
 /// Checks a value of [`ACCEPT`].
@@ -61,10 +66,15 @@ pub fn check_accepted(text: &str) -> Result<(), String> {
     parse(text).map(drop)
 }
 
+/// Whether `plan` accepts that the messages of `topic` aren't judged, in either of its settings.
+pub(crate) fn accepts_unjudged(plan: &Plan, topic: &str) -> bool {
+    Accepted::of(plan).has(Harm::Unjudged, topic)
+}
+
 impl Accepted {
     pub(super) fn of(plan: &Plan) -> Self {
-        let entries = plan.settings.get(ACCEPT).and_then(|text| parse(text).ok()).unwrap_or_default();
-        Self { entries, mask: Mask::of(&plan.secrets) }
+        let own = plan.settings.get(ACCEPT).and_then(|text| parse(text).ok()).unwrap_or_default();
+        Self { general: crate::accepted::Accepted::of(plan), mask: Mask::of(&plan.secrets), ..own }
     }
 
     /// Whether these are one topic. The plan or the history may have a reference to a secret in its name.
@@ -75,11 +85,13 @@ impl Accepted {
     pub(super) fn has(&self, harm: Harm, topic: &str) -> bool {
         let is_loss = matches!(harm, Harm::Unconfirmed | Harm::BrokerLoss);
         let covers = |own: Harm| own == harm || is_loss && own == Harm::Lost;
-        self.entries.iter().any(|(own, name)| covers(*own) && self.is_same(name, topic))
+        self.harms.iter().any(|(own, name)| covers(*own) && self.is_same(name, topic))
+            || harm == Harm::Unjudged
+                && self.general.has(UNJUDGED, &Subject::Topic(topic.to_owned()).to_string())
     }
 
     pub(super) fn topics(&self) -> impl Iterator<Item = &str> {
-        self.entries.iter().map(|(_, topic)| topic.as_str())
+        self.harms.iter().map(|(_, topic)| topic.as_str())
     }
 }
 
@@ -89,8 +101,7 @@ mod tests {
 
     #[test]
     fn a_line_accepts_one_harm_for_one_topic() {
-        let entries = parse("doubled orders, lost clicks\nbroker-loss mails, lost of.4f9Kq2Zx").unwrap();
-        let mut accepted = Accepted { entries, mask: Mask::default() };
+        let mut accepted = parse("doubled orders, lost clicks\nbroker-loss mails, lost of.4f9Kq2Zx").unwrap();
         accepted.mask.add("TENANT", "4f9Kq2Zx", false);
         assert!(accepted.has(Harm::Lost, "of.{secret:TENANT}") && !accepted.has(Harm::Lost, "of.{secret:B}"));
         assert!(accepted.has(Harm::Doubled, "orders") && !accepted.has(Harm::Lost, "orders"));
