@@ -17,7 +17,7 @@ case ${1:?name a compose or scenario file} in
   --merge)
     set --
     for shard in $(seq "$SHARDS"); do set -- "$@" "$NIGHT/$shard"; done
-    # Time ends before the strikes do, and a task may be lost: what is there is merged.
+    # Time ends before the strikes do, and a task may be lost: what is there is merged, and a lost task gives exit code 4.
     exec "$HOGWASH" merge "$@" --partial --junit "$NIGHT/junit.xml" --store "$NIGHT"
     ;;
 esac

@@ -21,6 +21,7 @@ pub(crate) mod text;
 mod words;
 
 use invariants::outcomes::Severity;
+use scenarios::fuzz::Shard;
 use sim::plan::Plan;
 use sim::text::{counted, quoted};
 use survive::answer::{Answer, Outcome};
@@ -69,6 +70,8 @@ pub(crate) struct Survey<'a> {
     /// The mildest severity that fails.
     fail_on: Severity,
     rollout: Option<&'a Rollout>,
+    /// The shards of a merge that have left no answer.
+    pub(crate) lost: &'a [Shard],
 }
 
 /// What the rehearsal of a change adds to a survey.
@@ -150,6 +153,7 @@ impl<'a> Survey<'a> {
             file: file.as_deref(),
             fail_on: fail_on.unwrap_or(Severity::Medium),
             rollout: None,
+            lost: &[],
         }
     }
 

@@ -356,7 +356,7 @@ fn finished(
             "outage": shown.outage.map(crate::forms::json::outage)})
     });
     let failures: Vec<Value> = failures.collect();
-    json!({"v": 1, "type": "fuzz-finished", "runs": summary.runs, "held": summary.held,
+    let mut line = json!({"v": 1, "type": "fuzz-finished", "runs": summary.runs, "held": summary.held,
         "violated": summary.violated, "expected": summary.expected, "cut-off": summary.cut_off, "errors": summary.errors,
         "bugs": summary.bugs, "not-deterministic": summary.not_deterministic, "distinct": distinct,
         "failures": failures, "unreadable": how.started.unreadable, "missing": summary.missing, "marks": summary.marks,
@@ -371,7 +371,11 @@ fn finished(
         "partitions": summary.partitions, "minorities-asked": summary.minorities_asked,
         "longest-outage": report.longest.as_ref().map(|(outage, _)| crate::forms::json::outage(*outage)), "sim-ns": summary.sim_ns,
         "wall-ns": summary.wall_ns, "guided": summary.guided,
-        "timed-out": summary.timed_out, "not-tried": how.left, "lost": summary.lost, "interrupted": summary.interrupted})
+        "timed-out": summary.timed_out, "not-tried": how.left, "lost": summary.lost, "interrupted": summary.interrupted});
+    if !summary.lost_shards.is_empty() {
+        line["lost-shards"] = summary.lost_shards.iter().map(ToString::to_string).collect();
+    }
+    line
 }
 
 fn show(
@@ -538,6 +542,7 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
         Exit::Usage
     } else if summary.without_fault == summary.runs
         || is_doubted
+        || !summary.lost_shards.is_empty()
         || summary.nothing_served > 0
         || summary.errors > capped
     {

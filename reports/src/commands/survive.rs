@@ -441,6 +441,9 @@ fn judge(survey: &Survey<'_>, is_whole: bool, is_strict: bool) -> Exit {
     survey.changes().iter().for_each(|line| eprintln!("{line}"));
     if survey.answers.iter().any(|answer| survey.fails(answer)) {
         Exit::Violation
+    } else if !survey.lost.is_empty() {
+        survey.lost.iter().for_each(|shard| eprintln!("error: {}", crate::forms::junit::lost_words(*shard)));
+        Exit::NothingRan
     } else if let Some(limit) = survey.answers.iter().find_map(|answer| answer.limit) {
         eprintln!("error: not all questions have an answer: {limit}");
         Exit::NothingRan

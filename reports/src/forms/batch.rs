@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "reports are written to the machine's disk")]
 
 use crate::forms::github;
+use crate::forms::junit::{lost_shard, lost_words};
 use crate::forms::spool::{Spool, Text};
 use crate::run::conclusion::listed;
 use crate::run::reproduce::{Started, is_file, quoted};
@@ -253,12 +254,14 @@ impl<'a> Batch<'a> {
     pub(crate) fn write_junit(&mut self) -> io::Result<()> {
         let Some((path, mut spool)) = self.junit.take() else { return Ok(()) };
         // For each suite: the cases of its runs, and its other cases.
-        let mut parts: Vec<(&String, Option<&Suite>, Vec<Case>)> =
-            self.suites.iter().map(|(target, suite)| (target, Some(suite), self.unseen(target))).collect();
+        let mut parts: Vec<(&str, Option<&Suite>, Vec<Case>)> =
+            self.suites.iter().map(|(target, suite)| (&**target, Some(suite), self.unseen(target))).collect();
         parts.extend(self.started.unreadable.iter().map(|(path, why)| {
             let error = Outcome::Error(Problem::new("unreadable", why.clone()));
-            (path, None, vec![case_without_run(path, path.clone(), error)])
+            (&**path, None, vec![case_without_run(path, path.clone(), error)])
         }));
+        let lost = Vec::from_iter(self.summary.lost_shards.iter().copied().map(lost_shard));
+        parts.extend((!lost.is_empty()).then_some(("shards", None, lost)));
         let suites = parts.iter().map(|(name, runs, others)| {
             let suite = junit::Suite::of(name, others);
             junit::Suite { counts: runs.map_or(suite.counts, |runs| runs.counts.and(suite.counts)), ..suite }
@@ -315,6 +318,7 @@ impl<'a> Batch<'a> {
         for (target, law) in &self.summary.missing {
             lines.push(format!("FAIL {}: {}", plain(target), missing(target, law)));
         }
+        lines.extend(self.summary.lost_shards.iter().map(|shard| format!("ERROR {}", lost_words(*shard))));
         lines.iter().map(|line| harmless(line)).collect()
     }
 
@@ -336,14 +340,16 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// What fails the batch without being a run: regressions that can't be read, and expected violations that no seed showed. Each
-    /// with its scenario or file.
+    /// What fails the batch without being a run: regressions that can't be read, expected violations that no seed showed, and
+    /// lost shards. Each with its scenario or file.
     fn other_failures(&self) -> Vec<(String, String)> {
         let unreadable = self.started.unreadable.iter().map(|(path, why)| {
             (path.clone(), format!("it can't be read: {}", why.lines().next().unwrap_or_default()))
         });
         let unseen = self.summary.missing.iter().map(|(target, law)| (plain(target), missing(target, law)));
-        unreadable.chain(unseen).collect()
+        let lost =
+            self.summary.lost_shards.iter().map(|shard| ("a lost shard".to_owned(), lost_words(*shard)));
+        unreadable.chain(unseen).chain(lost).collect()
     }
 
     /// GitHub workflow commands: an error for each failure.

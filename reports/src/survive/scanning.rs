@@ -94,7 +94,9 @@ fn is_decided_rollout(survey: &Survey<'_>) -> bool {
 /// Why the survey may lack findings. Platforms take a finding that is absent for fixed.
 fn incompleteness(survey: &Survey<'_>) -> Option<String> {
     let decided = survey.answers.iter().filter(|answer| answer.outcome != Outcome::Undecided).count();
-    let why = if survey.lacks_application() {
+    let why = if let Some(shard) = survey.lost.first() {
+        format!("shard {shard} has left no answer")
+    } else if survey.lacks_application() {
         "stand-ins ran in place of the application".to_owned()
     } else if survey.answers.iter().any(|answer| answer.id == Start::ID && answer.has_failed())
         && survey.answers.len() == 1

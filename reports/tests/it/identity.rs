@@ -134,7 +134,7 @@ fn shards_merge_from_any_checkout_but_only_for_the_same_program() {
     let place = place();
     let [one, two] = ["one", "two"].map(|name| Checkout::new(place.path().join(name), &[("t", BUSY)]));
     one.expect("fuzz --seeds 2 --shard 1/2 --store a -- ./t", 0, &[]);
-    one.expect("merge a lost --partial --junit junit.xml", 0, &["`lost` is missing", "1 passed"]);
+    one.expect("merge a lost --partial --junit junit.xml", 4, &["`lost` is missing", "1 passed"]);
     assert!(std::fs::read_to_string(one.folder.join("junit.xml")).unwrap().contains("not tried"));
     one.expect("merge a lost", 2, &["lost"]);
     two.expect("fuzz --seeds 2 --shard 2/2 --store b -- ./t", 0, &[]);

@@ -8,6 +8,8 @@ mod needs;
 
 mod batches;
 mod calc;
+#[cfg(target_os = "linux")]
+mod campaigns;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod causes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

@@ -122,7 +122,9 @@ pub fn merge(stores: &[Store], batch: Option<&str>, partial: bool) -> Result<Mer
         return Err(MergeError::Missing { missing, runs: whole, shards: shards.collect() });
     }
     let programs: BTreeSet<String> = by_part.values().map(|journal| journal.header.program.clone()).collect();
-    let summary = tally.summary(Duration::from_nanos(wall_ns), false, false);
+    let lost = shards.iter().filter(|(_, there, runs)| *there == 0 && *runs > 0);
+    let lost_shards = lost.map(|(shard, ..)| *shard).collect();
+    let summary = Summary { lost_shards, ..tally.summary(Duration::from_nanos(wall_ns), false, false) };
     Ok(Merged { summary, shards, missing, builds_differ: programs.len() > 1 })
 }
 

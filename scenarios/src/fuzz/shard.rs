@@ -32,6 +32,11 @@ impl Shard {
         (self.part, self.of)
     }
 
+    /// All shards of its split.
+    pub fn all(self) -> impl Iterator<Item = Self> {
+        (1..=self.of).map(move |part| Self { part, ..self })
+    }
+
     pub(super) fn is_sound(self) -> bool {
         (1..=self.of).contains(&self.part) && self.of <= SHARDS_MAX
     }

@@ -4,7 +4,7 @@
 use super::causes::{Causes, Failure};
 use super::journal::Entry;
 use super::logged::{Exercised, Logs};
-use super::{Run, RunResult, has, target_name};
+use super::{Run, RunResult, Shard, has, target_name};
 use crate::expectation::Judgement;
 use crate::store::{Broken, Hits, RunSummary, StoredRun};
 use invariants::Verdict;
@@ -95,6 +95,9 @@ pub struct Summary {
     pub wall_ns: u64,
     /// Runs whose result couldn't be computed or stored. The same command tries them again.
     pub lost: u64,
+    /// The shards of a merge that had runs to make, and have left no result.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lost_shards: Vec<Shard>,
     /// Finished runs whose result couldn't be stored. Not in files.
     #[serde(skip)]
     pub unwritten: Vec<(Run, RunResult)>,

@@ -47,6 +47,12 @@ pub struct Part {
     /// Set for `survive --from`, whose questions depend on its answers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub change: Option<Whole>,
+    /// Whether it was stopped before it had answered any question of its share.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_unanswered: bool,
+    /// Once the shards are joined, those that have left no answer.
+    #[serde(skip)]
+    pub lost: Vec<Shard>,
 }
 
 /// What a report says about a survey.
@@ -80,7 +86,11 @@ impl Part {
         about: About,
     ) -> Self {
         let questions = all.iter().map(|question| (question.id.clone(), question.parts.clone())).collect();
-        Self { v: VERSION, shard, questions, plan, start, answers, about, change: None }
+        let own = Vec::from_iter(share(all, shard).into_iter().filter(|question| !question.is_skipped));
+        let is_answered = |question: &Question| answers.iter().any(|answer| answer.id == question.id);
+        let is_unanswered = !own.is_empty() && !own.iter().any(is_answered);
+        let (change, lost) = Default::default();
+        Self { v: VERSION, shard, questions, plan, start, answers, about, change, is_unanswered, lost }
     }
 
     /// Writes it to `store`.
@@ -170,26 +180,23 @@ impl Found {
                 ));
             }
             whole.change.iter_mut().zip(part.change).for_each(|(own, other)| own.join(other));
-            there.insert(shard.numbers().0);
+            there.extend((!part.is_unanswered).then_some(shard));
             whole.about.seconds = whole.about.seconds.max(part.about.seconds);
             answers.extend(part.answers.into_iter().map(|answer| (answer.id.clone(), answer)));
         }
+        whole.lost = first.all().filter(|shard| !there.contains(shard)).collect();
+        let missing = whole.lost.first().map(|shard| format!("shard {shard} is missing"));
         if let Some(change) = &whole.change {
             let left = change.rehearsal().unfinished;
             answers.retain(|id, _| *id != Kind::Unfinished.id(&[]) || left.is_some());
             whole.questions = Vec::from_iter(answers.keys().map(|id| (id.clone(), Vec::new())));
             whole.answers = answers.into_values().collect();
-            let missing = (1..=of).find(|part| !there.contains(part));
-            return Ok((whole, missing.map(|part| format!("shard {part}/{of} is missing")).or(left)));
+            return Ok((whole, missing.or(left)));
         }
         let ids = [Start::ID].into_iter().chain(whole.questions.iter().map(|(id, _)| id.as_str()));
         whole.answers = ids.filter_map(|id| answers.remove(id)).collect();
-        let lack = (whole.answers.len() < whole.questions()).then(|| {
-            match (1..=of).find(|part| !there.contains(part)) {
-                Some(part) => format!("shard {part}/{of} is missing"),
-                None => "a shard was stopped early, and the same command continues it".to_owned(),
-            }
-        });
+        let stopped = || "a shard was stopped early, and the same command continues it".to_owned();
+        let lack = (whole.answers.len() < whole.questions()).then(|| missing.unwrap_or_else(stopped));
         let question = |(id, parts): &(String, Vec<String>)| Question {
             id: id.clone(),
             ..Question::new(Kind::AllCrash, &[], String::new()).combining(parts.clone())

@@ -189,7 +189,7 @@ pub struct MergeArgs {
     /// The batch, if there are several: the start of its name
     #[arg(long)]
     pub batch: Option<String>,
-    /// Merge even if runs are missing
+    /// Merge even if runs are missing; a shard without any result still fails the merge (exit 4)
     #[arg(long)]
     pub partial: bool,
     /// Write a JUnit file with a case for each run

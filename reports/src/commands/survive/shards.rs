@@ -9,7 +9,7 @@ use crate::survive::{Rollout, Survey};
 use anyhow::{Result, anyhow};
 use survive::shards::Found;
 
-/// `hogwash merge`, for the shards of a survey. One that is lost takes nothing from the others.
+/// `hogwash merge`, for the shards of a survey. One that is lost hides no finding of the others.
 pub(crate) fn merge(program: &Program, arguments: &MergeArgs, found: Found) -> Result<Exit> {
     let (whole, lack) = found.join()?;
     let MergeArgs { json, markdown, junit, html, sarif, code_quality, .. } = arguments;
@@ -24,8 +24,10 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs, found: Found) -> R
         &whole.about,
         program.call(),
     );
-    let survey = rollout.iter().fold(survey, Survey::with);
+    let mut survey = rollout.iter().fold(survey, Survey::with);
+    survey.lost = &whole.lost;
     let unwritten = show(program, &files, &survey);
-    let lack = lack.filter(|_| !arguments.partial).map(|why| anyhow!("{why}; `--partial` accepts that"));
+    let lack =
+        lack.filter(|_| !arguments.partial).map(|why| anyhow!("{why}; `--partial` merges what is there"));
     Ok(despite(judge(&survey, rollout.is_none(), arguments.strict), unwritten.into_iter().chain(lack)))
 }

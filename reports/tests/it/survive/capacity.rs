@@ -142,7 +142,7 @@ fn shards_share_a_measured_profile_and_merge_into_one_survey() {
     std::fs::create_dir_all(folder.path().join("c/survive")).unwrap();
     std::fs::write(folder.path().join("c/survive/shard-2-of-2.json"), "{").unwrap();
     let (code, text) = merge(&["a", "c", "--partial"]);
-    assert!(code == Some(0) && text.contains("survived (1)") && text.contains("isn't a shard"), "{text}");
+    assert!(code == Some(4) && text.contains("survived (1)") && text.contains("isn't a shard"), "{text}");
     let (code, text) = merge(&["a", "b"]);
     assert!(code == Some(0) && text.contains("survived (2)"), "{text}");
 }

@@ -5,7 +5,7 @@ use super::queue::Job;
 use super::{Outcome, State, Swept};
 use crate::error::ScenarioError;
 use crate::fuzz::tally::Tally;
-use crate::fuzz::{MergeError, Merged, RunResult, Shard};
+use crate::fuzz::{MergeError, Merged, RunResult, Shard, Summary};
 use crate::store::Store;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -110,7 +110,7 @@ pub fn merge(stores: &[Store], name: &str, partial: bool) -> Result<(Merged, Vec
     let parts = parts(stores, name)?;
     let (_, first, _) =
         parts.values().next().ok_or_else(|| MergeError::Nothing("these stores".to_owned()))?;
-    let (of, count) = (first.shard.of, first.sweeps);
+    let (split, count, mut with_runs) = (first.shard, first.sweeps, BTreeSet::new());
     let builds_differ = parts.values().any(|(_, header, _)| header.build != first.build);
     let (mut tally, mut runs, mut wall_ns) = (Tally::default(), 0, 0_u64);
     let (mut sweeps, mut finished) = (BTreeMap::<u64, Swept>::new(), BTreeMap::<u64, u64>::new());
@@ -121,6 +121,7 @@ pub fn merge(stores: &[Store], name: &str, partial: bool) -> Result<(Merged, Vec
             if let RunResult::Ended(summary) = &entry.result {
                 wall_ns = wall_ns.saturating_add(summary.wall_ns);
             }
+            with_runs.insert(part);
             tally.add(&entry);
             tally.keep_unwritten(&entry);
         }
@@ -128,9 +129,7 @@ pub fn merge(stores: &[Store], name: &str, partial: bool) -> Result<(Merged, Vec
         *finished.entry(part).or_default() += u64::from(!swept.is_cut());
         sweeps.entry(index).and_modify(|all| all.add(&swept)).or_insert(swept);
     }
-    let unfinished = Vec::from_iter(
-        (1..=of).filter(|part| finished.get(part) != Some(&count)).map(|part| Shard { part, of }),
-    );
+    let unfinished = Vec::from_iter(split.all().filter(|shard| finished.get(&shard.part) != Some(&count)));
     if !unfinished.is_empty() && !partial {
         return Err(MergeError::Unfinished(unfinished));
     }
@@ -139,6 +138,8 @@ pub fn merge(stores: &[Store], name: &str, partial: bool) -> Result<(Merged, Vec
         swept.state = State::Stopped;
     }
     let summary = tally.summary(Duration::from_nanos(wall_ns), false, !unfinished.is_empty());
+    let lost_shards = unfinished.into_iter().filter(|shard| !with_runs.contains(&shard.part)).collect();
+    let summary = Summary { lost_shards, ..summary };
     let missing = sweeps.iter().map(Swept::untried).sum();
     Ok((Merged { summary, shards: Vec::new(), missing, builds_differ }, sweeps))
 }

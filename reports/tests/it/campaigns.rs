@@ -1,0 +1,99 @@
+//! What batches, sweeps and surveys have in common.
+#![expect(clippy::disallowed_methods, reason = "tests read files of the machine")]
+#![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
+
+use std::process::Command;
+
+/// Redis, which keeps what it has confirmed unless `--set db.env=SYNC=no` is given.
+const SCENARIO: &str = r#"
+name = "x"
+duration = "3s"
+drain = "2s"
+workload = { client = "redis", target = "db", clients = 1, rate = "10/s" }
+[nodes.db]
+run = "sh -c 'exec redis-server --appendonly yes --appendfsync ${SYNC:-always}'"
+[[fault]]
+at = "2s"
+for = "100ms"
+inject.power-loss = { role = "db" }
+"#;
+
+struct Folder(tempfile::TempDir);
+
+impl Folder {
+    fn new() -> Self {
+        let folder = tempfile::tempdir().unwrap();
+        std::fs::write(folder.path().join("x.toml"), SCENARIO).unwrap();
+        Self(folder)
+    }
+
+    /// Returns both outputs.
+    #[track_caller]
+    fn expect(&self, arguments: &str, code: i32) -> String {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+        command.args(arguments.split(' ')).env("HOGWASH_SHRINK_FOR", "0s").env_remove("GITHUB_ACTIONS");
+        let output = command.current_dir(&self.0).output().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert_eq!(output.status.code(), Some(code), "{arguments}\n{text}");
+        text
+    }
+
+    fn read(&self, file: &str) -> String {
+        std::fs::read_to_string(self.0.path().join(file)).unwrap()
+    }
+
+    /// The names of the cases in `junit.xml` that have this `element`.
+    fn cases(&self, element: &str) -> Vec<String> {
+        let text = self.read("junit.xml");
+        let file = roxmltree::Document::parse(&text).unwrap();
+        let found = file.descendants().filter(|node| node.has_tag_name(element));
+        found.map(|node| node.parent().unwrap().attribute("name").unwrap().to_owned()).collect()
+    }
+}
+
+#[test]
+fn a_batch_passes_with_an_unfinished_shard_but_not_with_a_lost_one() {
+    needs_programs!();
+    let (folder, merge) = (Folder::new(), "merge a b c --partial --junit junit.xml");
+    let fuzz = |rest: &str, code| folder.expect(&format!("fuzz x.toml --seeds 4 --jobs 1 {rest}"), code);
+    fuzz("--shard 2/3 --store b", 0);
+    fuzz("--shard 3/3 --store c --time-limit 0s", 4);
+    assert!(folder.expect(merge, 4).contains("ERROR shard 1/3 has left no result"));
+    assert_eq!(folder.cases("error"), ["shard 1/3", "shard 3/3"]);
+    fuzz("--shard 1/3 --store a", 0);
+    fuzz("--shard 3/3 --store c", 0);
+    let files = folder.0.path().join("a/.fuzz").read_dir().unwrap().map(|file| file.unwrap().path());
+    for journal in files.filter(|path| path.extension().is_some_and(|ending| ending == "jsonl")) {
+        let text = std::fs::read_to_string(&journal).unwrap();
+        std::fs::write(journal, &text[..text.len() - 2]).unwrap();
+    }
+    assert!(folder.expect(merge, 0).contains("3 runs: 0 failed"));
+    assert_eq!(folder.cases("error"), [""; 0]);
+}
+
+#[test]
+fn a_sweep_does_not_pass_with_a_lost_shard() {
+    let stored = crate::house::root().join(".ci/stored/0.11.0").display().to_string();
+    let (folder, merge) = (Folder::new(), "merge --partial --junit junit.xml sweep-1 sweep-2");
+    let link =
+        |name: &str| std::os::unix::fs::symlink(format!("{stored}/{name}"), folder.0.path().join(name));
+    link("sweep-1").unwrap();
+    folder.expect(merge, 4);
+    assert_eq!(folder.cases("error"), ["shard 2/2"]);
+    link("sweep-2").unwrap();
+    folder.expect(merge, 0);
+    assert_eq!(folder.cases("error"), [""; 0]);
+}
+
+#[test]
+fn a_survey_does_not_pass_with_a_lost_shard() {
+    needs_programs!();
+    let (folder, merge) = (Folder::new(), "merge a b --partial --junit junit.xml");
+    let survive = "survive x.toml --only crash:db --only power-loss:db --costs none --jobs 1";
+    folder.expect(&format!("{survive} --shard 1/2 --store a"), 0);
+    folder.expect(merge, 4);
+    assert_eq!(folder.cases("error"), ["shard 2/2"]);
+    folder.expect(&format!("{survive} --shard 2/2 --store b"), 0);
+    folder.expect(merge, 0);
+    assert_eq!(folder.cases("error"), [""; 0]);
+}
