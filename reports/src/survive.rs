@@ -44,6 +44,15 @@ pub(crate) fn severity(word: &str) -> Result<Severity, &'static str> {
     all.find(|severity| severity.word() == word).ok_or("write high, medium or low")
 }
 
+/// Whether `answer` fails a survey: it is severe enough, and worse than in the baseline if there is one.
+pub(crate) fn fails(answer: &Answer, before: Option<&[Answer]>, fail_on: Option<Severity>) -> bool {
+    answer.has_failed()
+        && answer.severity() <= fail_on.or(Some(Severity::Medium))
+        && before.is_none_or(|before| {
+            baseline::is_worse(before, answer) && !released::is_due_to_upgrade(before, answer)
+        })
+}
+
 fn is_open(answer: &Answer) -> bool {
     !answer.unseen.is_empty() || answer.outcome == Outcome::Undecided || answer.is_unconfirmed
 }
@@ -266,12 +275,8 @@ impl<'a> Survey<'a> {
         self.answers.iter().filter(|answer| !answer.unseen.is_empty()).count()
     }
 
-    /// Whether `answer` fails the survey: it is severe enough, and worse than in the baseline if there is one.
     pub(crate) fn fails(&self, answer: &Answer) -> bool {
-        self.is_severe(answer)
-            && self.before.is_none_or(|before| {
-                baseline::is_worse(before, answer) && !released::is_due_to_upgrade(before, answer)
-            })
+        fails(answer, self.before, Some(self.fail_on))
     }
 
     /// What has changed since the baseline.

@@ -10,19 +10,18 @@ mod happened;
 mod journal;
 mod logged;
 mod merge;
-mod shard;
 mod steps;
 pub mod sweep;
 mod tally;
 mod work;
 
+pub use crate::campaign::Shard;
 pub use causes::Failure;
-pub use journal::close;
 pub use logged::{Exercised, Occurred, RareLine};
 pub use merge::{MergeError, Merged, Results, merge, outcomes, recount, results};
-pub use shard::{Shard, seed_of_commit};
 pub use tally::{Distinct, Summary};
 
+use crate::campaign::{Campaign, End, Journal};
 use crate::error::ScenarioError;
 use crate::expectation::Judgement;
 use crate::planner;
@@ -30,11 +29,11 @@ use crate::sandbox::{Budget, Cut};
 use crate::scenario::Scenario;
 use crate::store::{Broken, RunSummary, Store, StoredRun};
 use done::Done;
-use journal::{Entry, Journal};
+use journal::Entry;
 use serde::{Deserialize, Serialize};
 use sim::plan::Plan;
 use sim::stack::Stack;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, PoisonError};
 use std::time::{Duration, Instant};
 use tally::Tally;
@@ -218,6 +217,11 @@ pub trait Events: Sync {
     fn is_interrupted(&self) -> bool {
         false
     }
+
+    /// Whether this result decides the batch. No further run starts then, and the next identical batch starts from the beginning.
+    fn is_enough(&self, _: &Run, _: &RunResult) -> bool {
+        false
+    }
 }
 
 /// A unit of work.
@@ -237,7 +241,7 @@ pub fn fuzz(
     events: &dyn Events,
     stop: &AtomicBool,
 ) -> Result<Summary, ScenarioError> {
-    let begun = Instant::now();
+    let (begun, campaign) = (Instant::now(), Campaign::new(batch.jobs, batch.time_limit, stop));
     for target in &batch.targets {
         planner::plan(&target.scenario, stack.as_ref(), target.variant.as_deref(), 0, &batch.overrides)?;
     }
@@ -248,40 +252,41 @@ pub fn fuzz(
             tally.add(&entry);
         }
     };
-    let journal = match &batch.store {
-        Some(store) => {
-            store.sweep();
-            let control =
-                Work::new(batch, stack, events, Done::default(), (Tally::default(), Journal::none()));
-            match Journal::open(store, batch, stack.as_ref(), &|entry| control.repeats(entry), &mut add) {
-                Ok((journal, changed)) => {
-                    changed.iter().for_each(|what| events.event(&Event::Stale { what }));
-                    journal
-                }
-                // A full disk is no reason not to test.
-                Err(ScenarioError::File { what: "write", path, reason }) => Journal::broken(path, reason),
-                Err(error) => return Err(error),
-            }
-        }
-        None => Journal::none(),
-    };
+    let mut work = Work::new(batch, stack, events, &campaign);
+    let mut journal = Journal::default();
+    if let Some(store) = &batch.store {
+        store.sweep();
+        let control = Work::new(batch, stack, events, &campaign);
+        let changed;
+        (journal, changed) =
+            journal::open(store, batch, stack.as_ref(), &|entry| control.repeats(entry), &mut add)?;
+        changed.iter().for_each(|what| events.event(&Event::Stale { what }));
+    }
     events.event(&Event::Begun { runs: batch.runs(), done: done.count(), distinct: tally.distinct() });
-    let work = Work::new(batch, stack, events, done, (tally, journal));
-    std::thread::scope(|scope| {
-        for _ in 0..batch.jobs.max(1) {
-            scope.spawn(|| work.take_jobs(begun, stop));
-        }
-    });
+    work.state = (tally, journal).into();
+    let jobs = (0..batch.runs()).filter(|job| !done.contains(*job)).take_while(|_| !work.is_given_up());
+    campaign.each(jobs, |job| work.make(job), drop);
     work::lock(&work.inputs).check()?;
     let (tally, journal) = work.state.into_inner().unwrap_or_else(PoisonError::into_inner);
-    let ended = work.ended.into_inner();
-    let interrupted = ended && stop.load(Ordering::Relaxed);
-    let timed_out = ended && !interrupted;
-    let lost = work.lost.into_inner();
-    if !ended && lost == 0 {
-        journal.complete()?;
+    let (end, lost) = (campaign.end(), work.lost.into_inner());
+    let (is_cut, failed_fast) =
+        (done.count() + work.made.into_inner() < batch.runs(), campaign.has_failed_fast());
+    if failed_fast || !is_cut && lost == 0 {
+        journal.finish()?;
     }
-    Ok(Summary { lost, ..tally.summary(begun.elapsed(), interrupted, timed_out) })
+    let interrupted = is_cut && end == Some(End::Interrupted);
+    let timed_out = is_cut && !interrupted && !failed_fast;
+    Ok(Summary { lost, failed_fast, ..tally.summary(begun.elapsed(), interrupted, timed_out) })
+}
+
+/// The seed for a commit: unpredictable, and the same for everyone.
+///
+/// # Errors
+/// If the text has fewer than 16 hexadecimal digits.
+pub fn seed_of_commit(hash: &str) -> Result<u64, String> {
+    let digits = hash.get(..16).filter(|_| hash.chars().all(|digit| digit.is_ascii_hexdigit()));
+    let seed = digits.and_then(|digits| u64::from_str_radix(digits, 16).ok());
+    seed.ok_or_else(|| format!("`{hash}` isn't a commit hash of at least 16 digits"))
 }
 
 impl Batch {

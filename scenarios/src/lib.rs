@@ -74,6 +74,8 @@ mod aims;
 pub mod assertions;
 #[cfg(not(live))]
 mod boot;
+#[cfg(not(live))]
+pub mod campaign;
 pub mod case;
 pub mod costs;
 #[cfg(not(live))]

@@ -2,7 +2,8 @@
 
 use super::file::Run;
 use super::outcome::{Frame, Outcome, OutcomeObserver};
-use anyhow::{Context, Result, bail};
+use anyhow::Result;
+use scenarios::campaign::{Campaign, Journal};
 use scenarios::identity::{self, Inputs};
 use scenarios::runner::RunReport;
 use scenarios::sandbox::{self, Budget, Cut, Ending, Sandbox};
@@ -12,11 +13,9 @@ use serde::{Deserialize, Serialize};
 use sim::plan::Plan;
 use sim::stack::Stack;
 use std::collections::BTreeMap;
-use std::fs::{File, OpenOptions, TryLockError};
-use std::io::{Read, Write};
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, PoisonError};
 
 /// Version of the ledger format.
 const LEDGER_VERSION: u32 = 3;
@@ -111,7 +110,7 @@ pub struct Batch<'a> {
 }
 
 /// First line of a ledger. Runs of another build aren't reused.
-#[derive(PartialEq, Serialize, Deserialize)]
+#[derive(Serialize)]
 struct Header {
     v: u32,
     program: String,
@@ -124,32 +123,6 @@ struct Line {
     measured: String,
     plan: String,
     outcome: Outcome,
-}
-
-/// Finished runs, and the file that keeps them.
-struct Kept {
-    done: BTreeMap<String, Ran>,
-    ledger: Option<File>,
-    written: std::io::Result<()>,
-    /// What the runs have used of the host, and how much of that is in the file.
-    inputs: Inputs,
-    inputs_written: usize,
-}
-
-impl Kept {
-    fn add(&mut self, measured: &str, plan: &str, ran: Ran) {
-        if let (Ran::Ended(outcome), Some(file), Ok(())) = (&ran, &mut self.ledger, &self.written) {
-            let (measured, plan) = (measured.to_owned(), plan.to_owned());
-            let line = Line { measured, plan, outcome: (**outcome).clone() };
-            let inputs = self.inputs.line(&mut self.inputs_written).map(|line| json_line(&line));
-            self.written = file.write_all((inputs.unwrap_or_default() + &json_line(&line)).as_bytes());
-        }
-        self.done.insert(plan.to_owned(), ran);
-    }
-}
-
-fn json_line(value: &impl Serialize) -> String {
-    serde_json::to_string(value).expect("outcomes can be written as JSON") + "\n"
 }
 
 impl Batch<'_> {
@@ -173,7 +146,7 @@ impl Batch<'_> {
     ) -> Result<Runs> {
         let wanted = BTreeMap::from_iter(plans.map(|run| (plan_digest(run.0), run)));
         let measured = format!("{:?}", self.run);
-        let (ledger, mut done) = self.open(&measured)?;
+        let (mut journal, mut done) = self.open(&measured)?;
         done.extend(before.0);
         done.retain(|digest, _| wanted.contains_key(digest));
         let mut left = Vec::from_iter(wanted.iter().filter(|(digest, _)| !done.contains_key(*digest)));
@@ -182,69 +155,49 @@ impl Batch<'_> {
         let jobs = if has_boots { self.jobs.min(left.len().div_ceil(RUNS_PER_BOOT)) } else { self.jobs };
         let trunks = has_boots.then(|| Trunks::new(jobs));
         watcher.begin(wanted.len() as u64, done.len() as u64);
-        let next = AtomicUsize::new(0);
-        let kept =
-            Mutex::new(Kept { done, ledger, written: Ok(()), inputs: Inputs::default(), inputs_written: 0 });
-        std::thread::scope(|scope| {
-            for _ in 0..jobs.max(1) {
-                scope.spawn(|| {
-                    while !self.stop.load(Ordering::Relaxed) {
-                        let place = next.fetch_add(1, Ordering::Relaxed);
-                        let Some((digest, (plan, frame))) = left.get(place) else { return };
-                        let (ran, report) = self.one(plan, frame.as_ref(), trunks.clone());
-                        let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
-                        report.iter().for_each(|report| kept.inputs.add(report));
-                        if self.stop.load(Ordering::Relaxed) || kept.inputs.check().is_err() {
-                            return;
-                        }
-                        kept.add(&measured, digest, ran);
-                        drop(kept);
-                        watcher.ended();
-                    }
-                });
-            }
-        });
-        let kept = kept.into_inner().unwrap_or_else(PoisonError::into_inner);
-        kept.inputs.check()?;
-        kept.written.context("cannot keep the review's runs")?;
-        Ok(Runs(kept.done))
+        let (campaign, mut inputs) = (Campaign::new(jobs, None, self.stop), Inputs::default());
+        campaign.each(
+            left,
+            |(digest, (plan, frame))| (digest, self.one(plan, frame.as_ref(), trunks.clone())),
+            |(digest, (ran, report))| {
+                report.iter().for_each(|report| inputs.add(report));
+                if inputs.check().is_err() {
+                    campaign.fail_fast();
+                }
+                if campaign.end().is_some() {
+                    return;
+                }
+                if let Some(outcome) = ran.outcome().cloned() {
+                    // The journal keeps its error for the end.
+                    let _ = journal
+                        .add(&Line { measured: measured.clone(), plan: digest.clone(), outcome }, &inputs);
+                }
+                done.insert(digest.clone(), ran);
+                watcher.ended();
+            },
+        );
+        inputs.check()?;
+        journal.check()?;
+        Ok(Runs(done))
     }
 
-    /// Opens and locks the ledger, and reads the runs in it that were measured in the same way, with the same programs and files.
-    fn open(&self, measured: &str) -> Result<(Option<File>, BTreeMap<String, Ran>)> {
-        let Some(path) = self.ledger else { return Ok((None, BTreeMap::new())) };
-        let cannot = || format!("cannot keep the review's runs in `{}`", path.display());
-        if let Some(folder) = path.parent() {
-            std::fs::create_dir_all(folder).with_context(cannot)?;
-        }
-        let mut file =
-            OpenOptions::new().read(true).append(true).create(true).open(path).with_context(cannot)?;
-        if let Err(TryLockError::WouldBlock) = file.try_lock() {
-            bail!(
-                "another hogwash reviews with `{}`: wait until it is done, or give this one another `--store`",
-                path.display()
-            );
-        }
-        let mut bytes = Vec::new();
-        file.read_to_end(&mut bytes).with_context(cannot)?;
-        // An unfinished line of a killed program must not swallow the next one.
-        let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
-        let text = String::from_utf8_lossy(&bytes[..whole]);
-        let mut lines = text.lines();
-        let header = Header { v: LEDGER_VERSION, program: program_digest() };
-        let first = lines.next().and_then(|line| serde_json::from_str::<Header>(line).ok());
-        let inputs = lines.clone().filter_map(|line| serde_json::from_str::<identity::Line>(line).ok());
-        let inputs = Vec::from_iter(inputs.flat_map(|line| line.inputs));
-        if first.as_ref() != Some(&header) || identity::changed(&inputs).is_some() {
-            file.set_len(0).with_context(cannot)?;
-            file.write_all(json_line(&header).as_bytes()).with_context(cannot)?;
-            return Ok((Some(file), BTreeMap::new()));
-        }
-        file.set_len(whole as u64).with_context(cannot)?;
-        let lines = lines.filter_map(|line| serde_json::from_str::<Line>(line).ok());
-        let ours = lines.filter(|line| line.measured == measured);
-        let done = ours.map(|line| (line.plan, Ran::Ended(Box::new(line.outcome)))).collect();
-        Ok((Some(file), done))
+    /// Opens the journal, and reads the runs in it that were measured in the same way, with the same programs and files.
+    fn open(&self, measured: &str) -> Result<(Journal, BTreeMap<String, Ran>)> {
+        let Some(path) = self.ledger else { return Ok(Default::default()) };
+        let (mut journal, mut done) = (Journal::open(path, "review")?, BTreeMap::new());
+        journal.check()?;
+        let is_stale = identity::changed(&Journal::read(path, &mut |_| ())?).is_some();
+        journal.resume(
+            &Header { v: LEDGER_VERSION, program: program_digest() },
+            is_stale,
+            &mut |line: Line| {
+                if line.measured == measured {
+                    done.insert(line.plan, Ran::Ended(Box::new(line.outcome)));
+                }
+            },
+        )?;
+        journal.check()?;
+        Ok((journal, done))
     }
 
     fn one(

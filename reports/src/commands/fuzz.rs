@@ -69,8 +69,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     started.keep(&program.store(), &name);
     let stop = interrupt::flag("the results so far follow")?;
     let is_compose = matches!(&crate::compose::with_declared(&arguments.scenarios)[..], [word] if crate::compose::is_file(word));
-    let lines =
-        Lines::new(program, (arguments.fail_fast || is_compose).then(|| stop.clone()), arguments.fail_fast);
+    let lines = Lines::new(program, arguments, is_compose);
     let ended = if arguments.sweep {
         if !program.common.quiet {
             eprintln!("the sweep's base seed is {}; another `--base` gives other runs", batch.base);
@@ -81,14 +80,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         fuzz::fuzz(&batch, &program.stack, &lines, &stop).map(|summary| (summary, Vec::new()))
     };
     lines.progress.finish();
-    let (mut summary, sweeps) = ended?;
-    let failed_fast = lines.enough.is_some_and(|(_, failed)| failed.into_inner());
-    summary.interrupted &= !failed_fast;
-    if failed_fast {
-        // The next one tries the mended system from the beginning.
-        fuzz::close(&program.store(), &name);
-        sweep::close(&program.store(), &name, batch.shard);
-    }
+    let (summary, sweeps) = ended?;
     let left = if arguments.sweep {
         sweeps.iter().map(Swept::untried).sum()
     } else {
@@ -100,7 +92,6 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         junit: arguments.junit.as_deref(),
         started: &started,
         left,
-        failed_fast,
         all_marks: arguments.require_coverage,
         is_strict: arguments.strict,
         sweeps: &sweeps,
@@ -233,8 +224,6 @@ pub(super) struct Finish<'a> {
     pub(super) started: &'a Started,
     /// Number of runs left out.
     pub(super) left: u64,
-    /// Whether they were left out because of a failure.
-    pub(super) failed_fast: bool,
     /// Whether every coverage mark must be reached.
     pub(super) all_marks: bool,
     /// Whether what is left untested fails it.
@@ -430,9 +419,9 @@ fn show(
     report.lines().iter().for_each(|line| println!("{line}"));
     println!("{}", report.outcome());
     let left = counted(how.left, "run");
-    if how.failed_fast && how.left > 0 {
+    if summary.failed_fast && how.left > 0 {
         println!("stopped at the first failure: {left} not tried");
-    } else if summary.interrupted || summary.timed_out && !how.failed_fast {
+    } else if summary.interrupted || summary.timed_out {
         let why = if summary.interrupted { "interrupted" } else { "time limit reached" };
         if how.left > 0 {
             println!("{why}: {left} not tried; the same command continues");

@@ -63,7 +63,6 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
         junit,
         started: &started,
         left: merged.missing,
-        failed_fast: false,
         all_marks: arguments.require_coverage,
         is_strict: arguments.strict,
         sweeps: &sweeps,

@@ -16,7 +16,6 @@ mod fixes;
 pub(crate) mod init;
 mod list;
 mod opened;
-mod progress;
 mod pushes;
 pub(crate) mod record;
 mod repeat;
@@ -46,7 +45,6 @@ use scenarios::fuzz::Shard;
 use scenarios::sandbox::Cut;
 use sim::text::{counted, quoted};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
 use std::time::Instant;
 use survive::answer::{Answer, Outcome};
 use survive::journal::Journal;
@@ -83,6 +81,9 @@ pub struct SurviveArgs {
     /// End after this time; the likeliest questions come first, and the same command continues
     #[arg(long, value_name = "DURATION", value_parser = crate::cli::duration)]
     pub time_limit: Option<u64>,
+    /// Start no further run after the first failure
+    #[arg(long, conflicts_with = "adopt")]
+    pub fail_fast: bool,
     /// The mildest severity that fails the survey: high, medium or low [default: medium]
     #[arg(long, value_name = "SEVERITY", value_parser = crate::survive::severity)]
     pub fail_on: Option<Severity>,
@@ -317,7 +318,8 @@ fn ask_rest(
     let journal =
         answers::resumed(program, arguments, &start, journal.with_programs(system.studied.programs()));
     let (earlier, first) = first.map(|first| (first.got.answers, first.journal)).unzip();
-    let got = answers::ask(program, system, &asked, &start, &journal, &earlier.unwrap_or_default());
+    let got =
+        answers::ask(program, arguments, system, &asked, &start, &journal, &earlier.unwrap_or_default())?;
     let journals = first.into_iter().chain([journal]).collect();
     Ok(Whole { rare: known.saturating_sub(all.len()), start, all, asked, got, journals })
 }
@@ -381,11 +383,12 @@ fn run(
     if let Some(why) = system.unstored.get().or(got.unkept.as_ref()) {
         unwritten.push(anyhow!("not all runs and answers are stored: {why}"));
     }
-    match got.left(&system, arguments, &asked) {
-        None => journals.iter().for_each(Journal::close),
-        Some(left) => say(program, &left),
+    if got.left(&system, arguments, &asked).inspect(|left| say(program, left)).is_none()
+        || system.campaign.has_failed_fast()
+    {
+        journals.iter().for_each(Journal::close);
     }
-    if survey.is_weak() && system.stop.load(Ordering::Relaxed) {
+    if survey.is_weak() && system.campaign.is_interrupted() {
         return Ok(Exit::Interrupted);
     }
     // Other shards may have tested something.

@@ -8,14 +8,18 @@ use std::process::Command;
 const SCENARIO: &str = r#"
 name = "x"
 duration = "3s"
-drain = "2s"
-workload = { client = "redis", target = "db", clients = 1, rate = "10/s" }
+drain = "10s"
+workload = { client = "redis" }
 [nodes.db]
-run = "sh -c 'exec redis-server --appendonly yes --appendfsync ${SYNC:-always}'"
+run = """sh -c '
+test -d appendonlydir && yes | redis-check-aof --fix appendonlydir/appendonly.aof.manifest
+exec redis-server --appendonly yes --appendfsync $SYNC'"""
+env = { SYNC = "always" }
+domains = { power = "A" }
 [[fault]]
 at = "2s"
 for = "100ms"
-inject.power-loss = { role = "db" }
+inject.power-loss = { domain = "power=A" }
 "#;
 
 struct Folder(tempfile::TempDir);
@@ -96,4 +100,17 @@ fn a_survey_does_not_pass_with_a_lost_shard() {
     folder.expect(&format!("{survive} --shard 2/2 --store b"), 0);
     folder.expect(merge, 0);
     assert_eq!(folder.cases("error"), [""; 0]);
+}
+
+#[test]
+fn a_survey_stops_at_its_first_failure_unless_the_baseline_has_that() {
+    needs_programs!();
+    let folder = Folder::new();
+    let survive = "survive x.toml --only power-losses --only host-lost --only disks --set db.env=SYNC=no --costs none --jobs 1";
+    let text = folder.expect(&format!("{survive} --fail-fast --json first.jsonl"), 1);
+    assert!(text.contains("stopped at the first failure") && text.contains("without an answer"), "{text}");
+    let text = folder.expect(&format!("{survive} --adopt all.jsonl"), 0);
+    assert!(!text.contains("continuing after"), "{text}");
+    let text = folder.expect(&format!("{survive} --fail-fast --baseline all.jsonl"), 0);
+    assert!(!text.contains("without an answer"), "{text}");
 }

@@ -151,7 +151,10 @@ fn a_second_review_on_the_same_store_is_refused_while_the_first_is_at_work() {
     let refused = batch(Budget::default(), &ledger, |study, batch| {
         batch.run(&study.plans(), &Unseen).map(|_| ()).unwrap_err().to_string()
     });
-    assert!(refused.starts_with("another hogwash reviews with") && refused.contains("--store"), "{refused}");
+    assert!(
+        refused.contains("another hogwash is at work on this review") && refused.contains("--store"),
+        "{refused}"
+    );
 }
 
 #[test]

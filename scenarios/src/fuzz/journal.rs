@@ -5,8 +5,9 @@ use super::happened::Faults;
 use super::logged::Logged;
 use super::steps::Steps;
 use super::{Batch, Place, Run, RunResult, Shard, Target, place};
+use crate::campaign::Journal;
 use crate::error::ScenarioError;
-use crate::identity::{self, Input, Inputs};
+use crate::identity::{self, Input};
 use crate::plan_file;
 use crate::planner;
 use crate::sandbox::Cut;
@@ -14,8 +15,8 @@ use crate::store::{Provenance, Store, StoredRun, cannot, program_digest};
 use serde::{Deserialize, Serialize};
 use sim::stack::Stack;
 use std::collections::BTreeMap;
-use std::fs::{File, OpenOptions, TryLockError};
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::fs::File;
+use std::io::{BufRead as _, BufReader};
 use std::path::{Path, PathBuf};
 
 /// Format version of journals.
@@ -23,11 +24,6 @@ const JOURNAL_VERSION: u32 = 3;
 
 /// The folder of journals in a store.
 const FOLDER: &str = ".fuzz";
-/// File extensions of unfinished and finished journals.
-const OPEN: &str = ".jsonl";
-const DONE: &str = ".done.jsonl";
-/// Extension of the lock file. It is separate because a finished journal is renamed.
-const LOCK: &str = ".lock";
 
 /// The first line of a journal; identifies the part of a batch.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -127,121 +123,40 @@ mod folder {
     }
 }
 
-/// The journal file of a batch.
-pub(super) enum Journal {
-    /// Without a store.
-    None,
-    Open(Held),
-    /// It can't be written: its path, and why.
-    Broken(String, String),
+/// Opens the journal of `batch`, and calls `each` for its runs. Returns what has changed, if that makes it begin anew. `repeats` says
+/// whether a run still has its result.
+pub(super) fn open(
+    store: &Store,
+    batch: &Batch,
+    stack: &dyn Stack,
+    repeats: &dyn Fn(&Entry) -> bool,
+    each: &mut dyn FnMut(Entry),
+) -> Result<(Journal, Option<String>), ScenarioError> {
+    let header = header(batch, stack);
+    let path = store.folder().join(FOLDER).join(header.name() + ".jsonl");
+    let mut journal = Journal::open(&path, "batch")?;
+    // A merge would take the finished results for those of this batch.
+    if stale(&Journal::finished(&path), &header, &|_| true).is_some() {
+        Journal::remove(&Journal::finished(&path));
+    }
+    let changed = stale(&path, &header, repeats);
+    journal.resume(&header, changed.is_some(), each)?;
+    Ok((journal, changed))
 }
 
-pub(super) struct Held {
-    path: PathBuf,
-    file: File,
-    /// Number of inputs that this command has written.
-    written: usize,
-    _lock: File,
-}
-
-impl Journal {
-    pub(super) fn none() -> Self {
-        Self::None
-    }
-
-    pub(super) fn broken(path: String, reason: String) -> Self {
-        Self::Broken(path, reason)
-    }
-
-    /// Opens the journal of `batch`, and calls `each` for its runs. Returns what has changed, if that makes it begin anew. `repeats`
-    /// says whether a run still has its result.
-    pub(super) fn open(
-        store: &Store,
-        batch: &Batch,
-        stack: &dyn Stack,
-        repeats: &dyn Fn(&Entry) -> bool,
-        each: &mut dyn FnMut(Entry),
-    ) -> Result<(Self, Option<String>), ScenarioError> {
-        let folder = store.folder().join(FOLDER);
-        std::fs::create_dir_all(&folder).map_err(|error| cannot("write", &folder, &error))?;
-        let header = header(batch, stack);
-        let name = header.name();
-        let lock_path = folder.join(format!("{name}{LOCK}"));
-        let lock = File::create(&lock_path).map_err(|error| cannot("write", &lock_path, &error))?;
-        let (path, done) = (folder.join(format!("{name}{OPEN}")), folder.join(name + DONE));
-        if let Err(TryLockError::WouldBlock) = lock.try_lock() {
-            let reason = "another hogwash is at work on this batch in this store".to_owned();
-            return Err(ScenarioError::File { what: "use", path: path.display().to_string(), reason });
-        }
-        // A merge would take the finished results for those of this batch.
-        if stale(&done, &header, &|_| true).is_some() {
-            let _ = std::fs::remove_file(done);
-        }
-        let changed = stale(&path, &header, repeats);
-        let file = || OpenOptions::new().read(true).append(true).create(true).open(&path);
-        let file = file().map_err(|error| cannot("read", &path, &error))?;
-        let (begin, mut is_first, mut is_same) = (json(&header), true, false);
-        let whole = lines(&file, &mut |line| {
-            if std::mem::take(&mut is_first) {
-                is_same = changed.is_none() && line == begin.as_bytes();
-            } else if is_same && let Ok(entry) = serde_json::from_slice(line) {
-                each(entry);
-            }
-        });
-        let whole = whole.map_err(|error| cannot("read", &path, &error))?;
-        // Otherwise it is new, stale, or has a damaged first line.
-        let anew = || file.set_len(0).and_then(|()| (&file).write_all((begin + "\n").as_bytes()));
-        let begun = if is_same { file.set_len(whole) } else { anew() };
-        begun.map_err(|error| cannot("write", &path, &error))?;
-        Ok((Self::Open(Held { path, file, written: 0, _lock: lock }), changed))
-    }
-
-    /// Adds `entry`, after the `inputs` that it lacks.
-    pub(super) fn add(&mut self, entry: &Entry, inputs: &Inputs) -> Result<(), ScenarioError> {
-        match self {
-            Self::None => Ok(()),
-            Self::Broken(path, reason) => {
-                Err(ScenarioError::File { what: "write", path: path.clone(), reason: reason.clone() })
-            }
-            Self::Open(Held { path, file, written, .. }) => {
-                let inputs = inputs.line(written).map(|line| json(&line) + "\n").unwrap_or_default();
-                let line = inputs + &json(entry) + "\n";
-                file.write_all(line.as_bytes()).map_err(|error| cannot("write", path, &error))
-            }
-        }
-    }
-
-    /// Marks the batch as finished: it can be merged, and the next identical batch starts from the beginning.
-    pub(super) fn complete(self) -> Result<(), ScenarioError> {
-        let Self::Open(Held { path, .. }) = &self else { return Ok(()) };
-        let name =
-            path.file_name().map(|name| name.to_string_lossy().replace(OPEN, DONE)).unwrap_or_default();
-        std::fs::rename(path, path.with_file_name(name)).map_err(|error| cannot("write", path, &error))
-    }
-}
-
-/// What the journal at `path` has besides its results: its header, the inputs of its runs, and the first run that has ended normally.
-fn summarize(path: &Path) -> std::io::Result<(Option<Header>, Vec<Input>, Option<Entry>)> {
-    let (mut header, mut inputs, mut first) = (None, Vec::new(), None);
-    lines(&File::open(path)?, &mut |line| {
+/// What has changed since the runs of the journal at `path`, in words. Programs read some files unnoticed, so one run is repeated.
+fn stale(path: &Path, now: &Header, repeats: &dyn Fn(&Entry) -> bool) -> Option<String> {
+    let (mut header, mut first) = (None::<Header>, None::<Entry>);
+    let inputs = Journal::read(path, &mut |line| {
         if header.is_none() {
             header = serde_json::from_slice(line).ok();
-        } else if line.starts_with(br#"{"inputs""#) {
-            inputs.extend(
-                serde_json::from_slice(line).into_iter().flat_map(|line: identity::Line| line.inputs),
-            );
         } else if first.is_none() {
             first = serde_json::from_slice(line)
                 .ok()
                 .filter(|one: &Entry| matches!(one.result, RunResult::Ended(_)));
         }
-    })?;
-    Ok((header, inputs, first))
-}
-
-/// What has changed since the runs of the journal at `path`, in words. Programs read some files unnoticed, so one run is repeated.
-fn stale(path: &Path, now: &Header, repeats: &dyn Fn(&Entry) -> bool) -> Option<String> {
-    let (header, inputs, first) = summarize(path).ok()?;
+    })
+    .ok()?;
     if header?.program != now.program {
         return Some("the build of hogwash".to_owned());
     }
@@ -249,13 +164,6 @@ fn stale(path: &Path, now: &Header, repeats: &dyn Fn(&Entry) -> bool) -> Option<
         let first = first.filter(|first| !inputs.is_empty() && !repeats(first))?;
         Some(format!("the run of seed {}", first.run.seed))
     })
-}
-
-/// Ends the batch called `name`, whose runs aren't all done, so that the next identical one starts from the beginning.
-pub fn close(store: &Store, name: &str) {
-    let path = store.folder().join(FOLDER).join(format!("{name}{OPEN}"));
-    // Without it, the next batch continues, which is no less correct.
-    let _ = std::fs::rename(&path, path.with_file_name(format!("{name}{DONE}")));
 }
 
 /// A journal in a file.
@@ -269,7 +177,7 @@ pub(super) struct Left {
 impl Left {
     /// The inputs of its runs.
     pub(super) fn inputs(&self) -> Result<Vec<Input>, ScenarioError> {
-        summarize(&self.path).map(|(_, inputs, _)| inputs).map_err(|error| cannot("read", &self.path, &error))
+        Journal::read(&self.path, &mut |_| ())
     }
 
     /// Calls `each` for its runs, in the order in which they ended.
@@ -286,8 +194,7 @@ impl Left {
             each(entry);
         };
         // The first line is the header.
-        let shown = File::open(&self.path).and_then(|file| lines(&file, &mut show));
-        shown.map(drop).map_err(|error| cannot("read", &self.path, &error))
+        Journal::read(&self.path, &mut show).map(drop)
     }
 }
 
@@ -299,13 +206,10 @@ pub(super) fn all(store: &Store, asked: Option<&str>) -> Result<Vec<Left>, Scena
     if store.folder().is_dir() && !folder.exists() {
         return Ok(Vec::new());
     }
-    let entries = std::fs::read_dir(&folder).map_err(|error| cannot("read", &folder, &error))?;
-    let mut paths: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
-    paths.sort();
-    let mut left = Vec::new();
-    for path in paths.iter().filter(|path| path.to_string_lossy().ends_with(OPEN)) {
-        let name = path.to_string_lossy();
-        if !name.ends_with(DONE) && paths.contains(&name.replace(OPEN, DONE).into()) {
+    folder.read_dir().map_err(|error| cannot("read", &folder, &error))?;
+    let (paths, mut left) = (Journal::all(&folder), Vec::new());
+    for path in &paths {
+        if paths.contains(&Journal::finished(path)) {
             continue;
         }
         let mut header = Vec::new();
@@ -327,22 +231,6 @@ pub(super) fn all(store: &Store, asked: Option<&str>) -> Result<Vec<Left>, Scena
         left.push(Left { path: path.clone(), header, store: store.folder().to_owned() });
     }
     Ok(left)
-}
-
-/// Calls `each` for the lines of `file`, except an incomplete last one. Returns their length in bytes.
-pub(super) fn lines(file: &File, each: &mut dyn FnMut(&[u8])) -> std::io::Result<u64> {
-    let (mut reader, mut line, mut length) = (BufReader::new(file), Vec::new(), 0);
-    loop {
-        line.clear();
-        let read = reader.read_until(b'\n', &mut line)?;
-        let Some(whole) = line.strip_suffix(b"\n") else { return Ok(length) };
-        length += u64::try_from(read).unwrap_or(0);
-        each(whole);
-    }
-}
-
-fn json(value: &impl Serialize) -> String {
-    serde_json::to_string(value).expect("a journal is JSON")
 }
 
 /// Removes the names that Compose gives containers, which begin with the name of the project's folder. A program that uses one has it
@@ -367,7 +255,7 @@ pub(super) fn header(batch: &Batch, stack: &dyn Stack) -> Header {
     }
     let Batch { base, seeds, shard, twice, .. } = batch;
     hasher.update(format!("{base} {seeds} {} {twice}", shard.of).as_bytes());
-    hasher.update(json(&Provenance::here()).as_bytes());
+    hasher.update(&serde_json::to_vec(&Provenance::here()).expect("it has only texts"));
     // Runs of another build don't count, since it may behave differently.
     Header {
         v: JOURNAL_VERSION,

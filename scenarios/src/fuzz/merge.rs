@@ -263,7 +263,7 @@ fn add(journal: &Left, tally: &mut Tally, wall_ns: &mut u64) -> Result<u64, Merg
     let (shard, mut done, mut damaged) = (journal.header.shard, Done::default(), None);
     journal.runs(&mut |entry| {
         let batch_index = entry.batch_index;
-        let belongs = batch_index % shard.of == shard.part - 1 && batch_index < journal.header.runs_of_all;
+        let belongs = shard.owns(batch_index) && batch_index < journal.header.runs_of_all;
         if !belongs || !done.insert(batch_index / shard.of) {
             damaged.get_or_insert(batch_index);
             return;

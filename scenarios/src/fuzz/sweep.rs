@@ -39,18 +39,16 @@ mod timed;
 mod times;
 
 pub use avoid::{Avoided, Ingredient};
-pub use journal::close;
 pub use setup::PLAIN_FAULTS;
 pub use shards::{is_kept, merge};
 pub use strike::Family;
 pub use swept::{Count, Find, Notice, State, StyleCount, Swept};
 
-use super::done::Done;
 use super::journal::Entry;
 use super::steps::Steps;
-use super::tally::Tally;
 use super::work::{Made, Work, lock};
 use super::{Batch, Event, Events, Run, RunResult, Struck, Summary, causes};
+use crate::campaign::{Campaign, End};
 use crate::error::ScenarioError;
 use crate::partitions::Cluster;
 use crate::sandbox::Budget;
@@ -59,7 +57,7 @@ use agenda::Agenda;
 use blame::Blamed;
 use census::{Census, Counter, Until};
 use dense::{Dense, Given};
-use journal::{Journal, Line};
+use journal::{Known, Line};
 use opening::first_jobs;
 use pairs::{Pairs, Seconds};
 use probe::Probe;
@@ -102,11 +100,9 @@ pub fn sweep(
     stop: &AtomicBool,
 ) -> Result<(Summary, Vec<Swept>), ScenarioError> {
     let begun = Instant::now();
-    let end = batch.time_limit.and_then(|limit| begun.checked_add(limit));
+    let campaign = Campaign::new(batch.jobs, batch.time_limit, stop);
     batch.store.iter().for_each(store::Store::sweep);
-    let state = (Tally::default(), super::journal::Journal::none());
-    let work = Work { is_sweep: true, ..Work::new(batch, stack, events, Done::default(), state) };
-    let is_late = || stop.load(Ordering::Relaxed) || end.is_some_and(|end| Instant::now() >= end);
+    let work = Work { is_sweep: true, ..Work::new(batch, stack, events, &campaign) };
     let name = name(batch, stack.as_ref());
     let (mut all, mut runs, mut is_cut) = (Vec::new(), 0, false);
     for round in 0..batch.seeds {
@@ -117,7 +113,7 @@ pub fn sweep(
                 .iter()
                 .any(|store| journal::path(store, &name, batch.shard, all.len() as u64).exists())
         };
-        if !all.is_empty() && is_late() && !is_stored() {
+        if !all.is_empty() && campaign.end().is_some() && !is_stored() {
             is_cut = true;
             break;
         }
@@ -125,14 +121,8 @@ pub fn sweep(
             let setup = Setup::of(target, batch, stack.as_ref());
             let plain_faults = |seed| setup.plain_faults(seed);
             let (plan, given, is_of_seed) = setup.plan(seed, &plain_faults)?;
-            let (now, sharers) =
-                (Instant::now(), u32::try_from(batch.targets.len() - index).unwrap_or(u32::MAX));
-            let end = end.map(|end| now + end.saturating_duration_since(now) / sharers);
-            let is_over = || {
-                stop.load(Ordering::Relaxed)
-                    || work.is_given_up()
-                    || end.is_some_and(|end| Instant::now() >= end)
-            };
+            let share = campaign.share(u32::try_from(batch.targets.len() - index).unwrap_or(u32::MAX));
+            let is_over = || share.end().is_some() || work.is_given_up();
             let (index, journal) = (all.len() as u64, Mutex::default());
             let sweep = Sweep {
                 is_of_seed,
@@ -141,8 +131,8 @@ pub fn sweep(
                 index,
                 plan,
                 given,
-                begun: now,
-                fills: end.is_some() && round + 1 == batch.seeds,
+                begun: Instant::now(),
+                fills: campaign.deadline.is_some() && round + 1 == batch.seeds,
                 cap: OnceLock::new(),
                 is_over: &is_over,
                 journal,
@@ -159,14 +149,15 @@ pub fn sweep(
     }
     is_cut |= all.iter().any(Swept::is_cut);
     // One that has used all its time stays open, so that the same command makes new runs.
-    let is_open = is_cut || is_late();
-    if let Some(store) = batch.store.as_ref().filter(|_| !is_open && work.lost.load(Ordering::Relaxed) == 0) {
-        close(store, &name, batch.shard);
+    let (end, failed_fast) = (campaign.end(), campaign.has_failed_fast());
+    let is_done = !is_cut && end.is_none() && work.lost.load(Ordering::Relaxed) == 0;
+    if let Some(store) = batch.store.as_ref().filter(|_| is_done || failed_fast) {
+        journal::finish(store, &name, batch.shard);
     }
-    let interrupted = (is_cut || end.is_some()) && stop.load(Ordering::Relaxed);
+    let interrupted = (is_cut || campaign.deadline.is_some()) && end == Some(End::Interrupted);
     let (tally, _) = work.state.into_inner().unwrap_or_else(PoisonError::into_inner);
-    let summary = tally.summary(begun.elapsed(), interrupted, is_cut && !interrupted);
-    Ok((Summary { lost: work.lost.into_inner(), ..summary }, all))
+    let summary = tally.summary(begun.elapsed(), interrupted, is_cut && !interrupted && !failed_fast);
+    Ok((Summary { lost: work.lost.into_inner(), failed_fast, ..summary }, all))
 }
 
 /// The sweep of one plan.
@@ -175,7 +166,7 @@ struct Sweep<'a> {
     /// The name of the batch, and which of its sweeps this is.
     name: &'a str,
     index: u64,
-    journal: Mutex<Journal>,
+    journal: Mutex<Known>,
     rotation: Mutex<Rotation>,
     plan: Plan,
     /// Whether `run` gives that plan too, and no other values of its draws.

@@ -105,6 +105,9 @@ pub struct Summary {
     pub interrupted: bool,
     /// Whether it hit its time limit.
     pub timed_out: bool,
+    /// Whether a result [was enough](super::Events::is_enough) to end it. Not in files.
+    #[serde(skip)]
+    pub failed_fast: bool,
 }
 
 #[derive(Default)]

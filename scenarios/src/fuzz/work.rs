@@ -1,13 +1,12 @@
-//! The threads of a batch.
-#![expect(clippy::disallowed_types, reason = "batches have time limits")]
+//! Makes, counts and stores the runs of a batch or a sweep.
 
-use super::done::Done;
 use super::happened::{Faults, FaultsObserver};
-use super::journal::{Entry, Journal};
+use super::journal::Entry;
 use super::logged::{Logged, LogsObserver};
 use super::steps::Steps;
 use super::tally::{Claim, Tally};
 use super::{Batch, Event, Events, Job, Run, RunResult, Target};
+use crate::campaign::{Campaign, Journal};
 use crate::diff;
 use crate::error::ScenarioError;
 use crate::identity::Inputs;
@@ -22,19 +21,15 @@ use sim::stack::Stack;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Instant;
 
 /// The state that a batch's threads share.
 pub(super) struct Work<'a> {
     pub(super) batch: &'a Batch,
     pub(super) stack: &'a Arc<dyn Stack>,
     pub(super) events: &'a dyn Events,
-    /// Finished runs, by their number in this shard.
-    pub(super) done: Done,
-    /// The number of the next run.
-    pub(super) next: AtomicU64,
-    /// Whether the batch stopped early.
-    pub(super) ended: AtomicBool,
+    pub(super) campaign: &'a Campaign<&'a AtomicBool>,
+    /// The number of seeds and regressions that this command has run or lost.
+    pub(super) made: AtomicU64,
     /// Runs without a stored result.
     pub(super) lost: AtomicU64,
     pub(super) state: Mutex<(Tally, Journal)>,
@@ -43,14 +38,6 @@ pub(super) struct Work<'a> {
     pub(super) trunks: Trunks,
     /// Whether the logs and the steps of its servers are read.
     pub(super) is_sweep: bool,
-}
-
-/// A run to make.
-struct Task {
-    /// Its index in the whole batch.
-    batch_index: u64,
-    run: Run,
-    plan: Plan,
 }
 
 /// A run's result, its faults, its logs and its steps.
@@ -93,48 +80,26 @@ impl<'a> Work<'a> {
         batch: &'a Batch,
         stack: &'a Arc<dyn Stack>,
         events: &'a dyn Events,
-        done: Done,
-        state: (Tally, Journal),
+        campaign: &'a Campaign<&'a AtomicBool>,
     ) -> Self {
-        let (next, ended, lost, inputs) = Default::default();
-        Self {
-            batch,
-            stack,
-            events,
-            done,
-            next,
-            ended,
-            lost,
-            inputs,
-            state: Mutex::new(state),
-            trunks: Trunks::new(batch.jobs),
-            is_sweep: false,
-        }
+        let (made, lost, state, inputs) = Default::default();
+        let trunks = Trunks::new(batch.jobs);
+        Self { batch, stack, events, campaign, made, lost, state, inputs, trunks, is_sweep: false }
     }
 
-    /// Makes runs until none are left or time is up.
-    pub(super) fn take_jobs(&self, begun: Instant, stop: &AtomicBool) {
-        while let Some(Task { batch_index, run, plan }) = self.take(begun, stop) {
-            match self.run(&plan) {
-                Ok(made) => self.ended(&plan, &mut made.entry(batch_index, run)),
-                Err(error) => self.lose(&run, &error),
-            }
+    /// Makes run number `job` of this shard.
+    pub(super) fn make(&self, job: u64) {
+        let Some((batch_index, job)) = self.batch.job(job) else { return };
+        let (run, plan) = self.task(&job);
+        match self.run(&plan) {
+            Ok(made) => self.ended(&plan, &mut made.entry(batch_index, run)),
+            Err(ScenarioError::Interrupted) => return,
+            Err(error) => self.lose(&run, &error),
         }
+        self.made.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// The next unfinished run; `None` if none are left or time is up.
-    fn take(&self, begun: Instant, stop: &AtomicBool) -> Option<Task> {
-        let mut numbers = std::iter::repeat_with(|| self.next.fetch_add(1, Ordering::Relaxed));
-        let (batch_index, job) = self.batch.job(numbers.find(|number| !self.done.contains(*number))?)?;
-        let late = self.batch.time_limit.is_some_and(|limit| begun.elapsed() >= limit);
-        if late || stop.load(Ordering::Relaxed) || self.is_given_up() {
-            self.ended.store(true, Ordering::Relaxed);
-            return None;
-        }
-        Some(self.task(batch_index, &job))
-    }
-
-    fn task(&self, batch_index: u64, job: &Job<'_>) -> Task {
+    fn task(&self, job: &Job<'_>) -> (Run, Plan) {
         let (name, plan) = match job {
             Job::Regression(name, plan) => (*name, (*plan).clone()),
             Job::Seed(index, seed) => {
@@ -145,7 +110,7 @@ impl<'a> Work<'a> {
                 (scenario.name.as_str(), plan)
             }
         };
-        Task { batch_index, run: Run::of(name, &plan), plan }
+        (Run::of(name, &plan), plan)
     }
 
     /// Whether no further run counts: after a signal, or after a program has changed.
@@ -155,8 +120,8 @@ impl<'a> Work<'a> {
 
     /// Whether the run of `entry` still has its history, as far as that can be told.
     pub(super) fn repeats(&self, entry: &Entry) -> bool {
-        let Some((index, job)) = self.batch.job(entry.batch_index / self.batch.shard.of) else { return true };
-        match (self.run(&self.task(index, &job).plan).map(|made| made.result), &entry.result) {
+        let Some((_, job)) = self.batch.job(entry.batch_index / self.batch.shard.of) else { return true };
+        match (self.run(&self.task(&job).1).map(|made| made.result), &entry.result) {
             (Ok(RunResult::Ended(now)), RunResult::Ended(then)) => now.digest == then.digest,
             _ => true,
         }
@@ -164,7 +129,7 @@ impl<'a> Work<'a> {
 
     pub(super) fn lose(&self, run: &Run, error: &ScenarioError) {
         if matches!(error, ScenarioError::Interrupted) {
-            return self.ended.store(true, Ordering::Relaxed);
+            return;
         }
         self.lost.fetch_add(1, Ordering::Relaxed);
         self.events.event(&Event::Trouble { run, message: error.to_string() });
@@ -260,6 +225,9 @@ impl<'a> Work<'a> {
             }
         }
         self.events.event(&Event::Ended { run, result });
+        if self.events.is_enough(run, result) {
+            self.campaign.fail_fast();
+        }
         for Claim { broken, .. } in new.iter().filter(|claim| claim.news) {
             self.events.event(&Event::New { run, broken, stored: stored.as_ref() });
         }

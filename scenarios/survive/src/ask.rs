@@ -1,4 +1,4 @@
-//! Asks questions on all cores, several in one run.
+//! The strategy of a survey: asks questions, several in one run, and confirms their failures.
 
 mod aimed;
 mod alone;
@@ -19,9 +19,10 @@ use super::system::{Activity, System};
 use super::targets::Targets;
 use super::{questions, timetable};
 use anyhow::Result;
+use scenarios::campaign::{End, Strategy};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::atomic::Ordering;
-use std::sync::{Condvar, Mutex, MutexGuard, PoisonError, mpsc};
+use std::sync::{Mutex, MutexGuard, PoisonError, mpsc};
 
 /// About how long a confirmation of an earlier call has taken.
 const CONFIRMATION: std::time::Duration = std::time::Duration::from_secs(5);
@@ -58,17 +59,8 @@ impl Job {
     }
 }
 
-/// Why a job asks no more.
-#[derive(PartialEq, Eq)]
-enum Leave {
-    Done,
-    ForLines,
-}
-
 struct State {
     jobs: VecDeque<Job>,
-    /// Number of jobs that are under way.
-    open: usize,
     /// The failures that are being confirmed.
     confirming: BTreeMap<usize, Answer>,
     /// The failures of screenings.
@@ -88,7 +80,41 @@ struct Work<'a> {
     questions: &'a [Question],
     on: &'a (dyn Fn(&Answer) + Sync),
     state: Mutex<State>,
-    changed: Condvar,
+}
+
+/// Chooses the jobs of a [`Work`].
+struct Asking<'a, 'b> {
+    work: &'a Work<'b>,
+    /// The number of further jobs that may run now.
+    idle: usize,
+    /// Starts the run that finds lines of code. It takes the place of one job, and outlasts all others.
+    watch: &'a mut dyn FnMut(),
+}
+
+impl Strategy for Asking<'_, '_> {
+    type Job = Job;
+    type Result = ();
+
+    fn propose(&mut self) -> Option<Job> {
+        let system = self.work.system;
+        if self.idle == 0 || system.is_stopped() || self.work.lock().error.is_some() {
+            return None;
+        } else if system.takes_lines() {
+            (self.watch)();
+            self.idle -= 1;
+            return self.propose();
+        }
+        self.work.take().inspect(|_| self.idle -= 1)
+    }
+
+    fn hear(&mut self, (): ()) {
+        self.idle += 1;
+    }
+
+    /// Failures that were seen in time are still confirmed.
+    fn outlasts(&self, end: End) -> bool {
+        end == End::TimeLimit
+    }
 }
 
 impl System<'_> {
@@ -141,31 +167,28 @@ impl System<'_> {
             on,
             state: Mutex::new(State {
                 jobs: match is_rehearsal {
-                    true => order::stages(questions, open, self.jobs),
+                    true => order::stages(questions, open, self.campaign.jobs),
                     false => order::jobs(questions, open, self.studied.pace.is_brief()),
                 },
-                open: 0,
                 confirming: BTreeMap::new(),
                 screened: BTreeMap::new(),
                 answers: known,
                 error: None,
             }),
-            changed: Condvar::new(),
         };
         skipped.into_iter().for_each(|index| work.answered(Answer::untested(&questions[index])));
         if !self.is_late() {
             self.studied.pace.is_asking.store(true, Ordering::Relaxed);
         }
         let (order, ordered) = mpsc::channel();
-        let ordered = Mutex::new(Some(ordered));
-        std::thread::scope(|outer| {
-            let job = || {
-                if work.take_jobs() == Leave::ForLines {
-                    let ordered = ordered.lock().unwrap_or_else(PoisonError::into_inner).take();
-                    outer.spawn(move || self.watch_early(ordered));
-                }
+        let mut ordered = Some(ordered);
+        std::thread::scope(|scope| {
+            let mut watch = || {
+                let ordered = ordered.take();
+                scope.spawn(move || self.watch_early(ordered));
             };
-            std::thread::scope(|scope| (0..self.jobs.max(1)).for_each(|_| drop(scope.spawn(job))));
+            let mut asking = Asking { work: &work, idle: self.campaign.jobs.max(1), watch: &mut watch };
+            self.campaign.run(&mut asking, |job| work.make(job));
             if !self.studied.is_part && !self.studied.has_more.swap(false, Ordering::Relaxed) {
                 self.end_trunks();
             }
@@ -217,34 +240,25 @@ impl Work<'_> {
         (answers, error)
     }
 
-    fn take_jobs(&self) -> Leave {
-        loop {
-            let job = match self.take() {
-                Ok(job) => job,
-                Err(leave) => return leave,
-            };
-            self.announce(&Activity::own(), job.first());
-            let result = match job.clone() {
-                Job::Shared(indexes) => self.shared(&indexes),
-                Job::Aimed(indexes) => self.aimed(&indexes),
-                Job::Confirm(index, before) => self.confirm(index, Some(&before)),
-                Job::Alone(index, before) => self.alone(index, before.as_deref()),
-                Job::Silent(index, answer) => self.silent(index, *answer),
-                Job::Leaks(index, answer) => self.leaks(index, *answer),
-            };
-            let result = result.or_else(|error| error.downcast().map(|cut| self.reached(job.clone(), cut)));
-            let mut state = self.lock();
-            state.open -= 1;
-            if let Job::Confirm(index, _) = job {
-                state.confirming.remove(&index);
-                self.system.studied.pace.release(state.screened[&index].took);
-            }
-            // A run that was ended early may fail for that.
-            if let Some(error) = result.err().filter(|_| !self.system.is_stopped()) {
-                state.error.get_or_insert(error);
-            }
-            drop(state);
-            self.changed.notify_all();
+    fn make(&self, job: Job) {
+        self.announce(&Activity::own(), job.first());
+        let result = match job.clone() {
+            Job::Shared(indexes) => self.shared(&indexes),
+            Job::Aimed(indexes) => self.aimed(&indexes),
+            Job::Confirm(index, before) => self.confirm(index, Some(&before)),
+            Job::Alone(index, before) => self.alone(index, before.as_deref()),
+            Job::Silent(index, answer) => self.silent(index, *answer),
+            Job::Leaks(index, answer) => self.leaks(index, *answer),
+        };
+        let result = result.or_else(|error| error.downcast().map(|cut| self.reached(job.clone(), cut)));
+        let mut state = self.lock();
+        if let Job::Confirm(index, _) = job {
+            state.confirming.remove(&index);
+            self.system.studied.pace.release(state.screened[&index].took);
+        }
+        // A run that was ended early may fail for that.
+        if let Some(error) = result.err().filter(|_| !self.system.is_stopped()) {
+            state.error.get_or_insert(error);
         }
     }
 
@@ -252,35 +266,21 @@ impl Work<'_> {
         activity.set(format!("asking: {}", self.questions[index].name));
     }
 
-    /// The next job. Jobs that are under way may add others.
-    fn take(&self) -> Result<Job, Leave> {
+    /// The next job that may begin now. Jobs that are under way may add others.
+    fn take(&self) -> Option<Job> {
         let mut state = self.lock();
-        loop {
-            if self.system.is_stopped() || state.error.is_some() {
-                return Err(Leave::Done);
-            } else if self.system.takes_lines() {
-                return Err(Leave::ForLines);
-            }
-            // Confirmations may leave time for more.
-            let (is_late, must_yield) = (self.system.is_late(), self.system.studied.pace.are_lines_waiting());
-            let has_time = |job: &Job| !is_late && (!must_yield || matches!(job, Job::Aimed(_)));
-            // A run that is under way may confirm the same cause.
-            let confirming = Vec::from_iter(state.confirming.values());
-            let waits =
-                |job: &Job| matches!(job, Job::Confirm(_, one) if aimed::has_causes_of(one, &confirming));
-            let next = state.jobs.iter().position(|job| !waits(job) && (has_time(job) || job.confirms()));
-            if let Some(job) = next.and_then(|at| state.jobs.remove(at)) {
-                if let Job::Confirm(index, answer) = &job {
-                    state.confirming.insert(*index, Answer::clone(answer));
-                }
-                state.open += 1;
-                return Ok(job);
-            }
-            if state.open == 0 {
-                return Err(Leave::Done);
-            }
-            state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
+        // Confirmations may leave time for more.
+        let (is_late, must_yield) = (self.system.is_late(), self.system.studied.pace.are_lines_waiting());
+        let has_time = |job: &Job| !is_late && (!must_yield || matches!(job, Job::Aimed(_)));
+        // A run that is under way may confirm the same cause.
+        let confirming = Vec::from_iter(state.confirming.values());
+        let waits = |job: &Job| matches!(job, Job::Confirm(_, one) if aimed::has_causes_of(one, &confirming));
+        let next = state.jobs.iter().position(|job| !waits(job) && (has_time(job) || job.confirms()))?;
+        let job = state.jobs.remove(next)?;
+        if let Job::Confirm(index, answer) = &job {
+            state.confirming.insert(*index, Answer::clone(answer));
         }
+        Some(job)
     }
 
     /// Puts `job` before all others but confirmations.
@@ -288,7 +288,6 @@ impl Work<'_> {
         let mut state = self.lock();
         let at = state.jobs.iter().take_while(|job| matches!(job, Job::Confirm(..))).count();
         state.jobs.insert(at, job);
-        self.changed.notify_all();
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {

@@ -134,11 +134,15 @@ mod tests {
         ));
         let open = || Journal::of(&store, plan.clone(), "").for_files(None, &[&store, &output]);
         write(&configuration, "appendonly yes").unwrap();
-        open().0.add(&Default::default()).unwrap();
+        let count = |journal: Journal| journal.open().unwrap().1.len();
+        let (mut file, _) = open().0.open().unwrap();
+        file.add(&crate::answer::Answer::default(), &Default::default()).unwrap();
+        assert!(open().0.open().is_err(), "one survey is at work");
+        drop(file);
         write(&output, "the answers so far").unwrap();
-        assert_eq!((open().0.answers().len(), open().1), (1, false));
+        assert_eq!((count(open().0), open().1), (1, false));
         write(&configuration, "appendonly no ").unwrap();
         let (journal, has_changed) = open();
-        assert_eq!((journal.answers().len(), has_changed), (0, true));
+        assert_eq!((count(journal), has_changed), (0, true));
     }
 }

@@ -1,15 +1,15 @@
 //! The answers of an interrupted survey, so that the next one continues.
 
 use super::answer::Answer;
+use scenarios::ScenarioError;
+use scenarios::campaign;
 use scenarios::costs::Profile;
 use scenarios::store::{plan_digest, program_digest};
 use sim::history::Digest;
 use sim::plan::Plan;
-use std::fs::{self, OpenOptions};
-use std::io::Write;
 use std::path::{Path, PathBuf};
 
-/// A file with a JSON line for each answer.
+/// Names the file with a JSON line for each answer.
 pub struct Journal {
     path: PathBuf,
     /// The system before its start.
@@ -35,8 +35,14 @@ impl Journal {
     /// Whether any survey of its system was interrupted.
     pub(crate) fn is_open(&self) -> bool {
         let start = plan_digest(&self.plan);
-        let mut files = self.path.parent().into_iter().flat_map(Path::read_dir).flatten().flatten();
-        files.any(|file| file.file_name().to_string_lossy().starts_with(&start[..16]))
+        self.siblings()
+            .iter()
+            .flat_map(|path| path.file_name())
+            .any(|name| name.to_string_lossy().starts_with(&start[..16]))
+    }
+
+    fn siblings(&self) -> Vec<PathBuf> {
+        self.path.parent().map(campaign::Journal::all).unwrap_or_default()
     }
 
     /// Where the store keeps the cost profile of its system.
@@ -46,11 +52,17 @@ impl Journal {
         self.path.with_file_name(format!("costs-{}.toml", &system[..8]))
     }
 
-    /// The answers so far.
-    pub fn answers(&self) -> Vec<Answer> {
-        let text = fs::read_to_string(&self.path).unwrap_or_default();
-        // An interrupted write leaves half a line.
-        text.lines().filter_map(|line| serde_json::from_str(line).ok()).collect()
+    /// Locks the file for further answers, and reads those that it has.
+    ///
+    /// # Errors
+    /// If another survey has it open.
+    pub fn open(&self) -> Result<(campaign::Journal, Vec<Answer>), ScenarioError> {
+        let (file, mut answers) = (campaign::Journal::open(&self.path, "survey")?, Vec::new());
+        // What can't be read is asked again.
+        let _ = campaign::Journal::read(&self.path, &mut |line| {
+            answers.extend(serde_json::from_slice::<Answer>(line))
+        });
+        Ok((file, answers))
     }
 
     /// The journal for the present content of `profile` and of the files that the plan names, but for those that the survey has `written`.
@@ -65,30 +77,16 @@ impl Journal {
         );
         let files = Digest::of(files.as_bytes()).to_string();
         let path = self.path.with_extension(format!("{}.jsonl", &files[..8]));
-        let all = self
-            .path
-            .parent()
-            .into_iter()
-            .flat_map(Path::read_dir)
-            .flatten()
-            .flatten()
-            .map(|file| file.path());
-        let stale = all
-            .filter(|other| *other != path && other.with_extension("").file_stem() == self.path.file_stem());
-        let removed = stale.filter(|other| fs::remove_file(other).is_ok()).count();
+        let is_stale = |other: &&PathBuf| {
+            **other != path && other.with_extension("").file_stem() == self.path.file_stem()
+        };
+        let removed =
+            self.siblings().iter().filter(is_stale).filter(|other| campaign::Journal::remove(other)).count();
         (Self { path, ..self }, removed > 0)
-    }
-
-    /// Appends an answer.
-    pub fn add(&self, answer: &Answer) -> std::io::Result<()> {
-        self.path.parent().map_or(Ok(()), fs::create_dir_all)?;
-        let mut file = OpenOptions::new().create(true).append(true).open(&self.path)?;
-        // The line before may be half of one.
-        file.write_all(format!("\n{}", serde_json::to_string(answer)?).as_bytes())
     }
 
     /// All questions are answered, so the next survey asks again.
     pub fn close(&self) {
-        let _ = fs::remove_file(&self.path);
+        campaign::Journal::remove(&self.path);
     }
 }

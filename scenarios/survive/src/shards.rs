@@ -23,7 +23,7 @@ pub fn share(all: &[Question], shard: Shard) -> Vec<Question> {
     let is_own = |question: &&Question| {
         let count = &mut dealt[usize::from(question.is_aimed())];
         let index = std::mem::replace(count, *count + 1);
-        if crate::capacity::is_about(question) { part == of } else { index % of + 1 == part }
+        if crate::capacity::is_about(question) { part == of } else { shard.owns(index) }
     };
     all.iter().filter(is_own).cloned().collect()
 }

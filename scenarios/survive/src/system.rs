@@ -1,5 +1,4 @@
 //! The system that is asked, and its runs.
-#![expect(clippy::disallowed_types, reason = "a survey has a time limit")]
 
 mod pace;
 mod studied;
@@ -20,6 +19,7 @@ use super::usage::Traffic;
 use super::{certificates, roles, setting, stores};
 use anyhow::{Result, anyhow};
 use programs::known_products::{Kind, Protocol};
+use scenarios::campaign::Campaign;
 use scenarios::runner::{LawReport, Options, RunReport, Until};
 use scenarios::sandbox::{self, Budget, Cut};
 use scenarios::store::Store;
@@ -32,7 +32,6 @@ use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use std::time::Instant;
 
 /// The setting with the time for which users wait for an answer, and its value unless the scenario has one.
 pub(crate) const TIMEOUT: (&str, &str) = ("workload.timeout", "2s");
@@ -68,14 +67,10 @@ pub struct System<'a> {
     pub plan: Plan,
     /// Where runs that show a failure are kept.
     pub store: Store,
-    /// Number of runs at once.
-    pub jobs: usize,
+    /// Its jobs and its time limit. A signal ends it early, with the answers so far.
+    pub campaign: Campaign,
     /// Roles that end even without faults.
     pub idle: BTreeSet<String>,
-    /// Set to end early, with the answers so far.
-    pub stop: Arc<AtomicBool>,
-    /// When to begin no further question.
-    pub deadline: Option<Instant>,
     /// The limits of one run. Memory isn't among them, since runs share it.
     pub budget: Budget,
     /// Why a run couldn't be stored, such as a full disk.

@@ -124,7 +124,7 @@ impl System<'_> {
         let touch = Touch::of(order);
         self.studied.pace.tell("recording each version alone, to ask what the change makes worse …");
         let study = |plan, jobs| Version::study(self, plan, jobs);
-        let both = || anyhow::Ok(study(order.plans[0], 1)?.zip(study(order.plans[1], self.jobs)?));
+        let both = || anyhow::Ok(study(order.plans[0], 1)?.zip(study(order.plans[1], self.campaign.jobs)?));
         let (old, new) = match both() {
             Ok(Some(both)) => both,
             _ if self.early_end().is_some() => {
@@ -204,7 +204,7 @@ impl Work<'_, '_> {
         let mut answers = Vec::new();
         let mut end = 0;
         let each = if chosen.iter().all(Question::is_aimed) { 1 } else { LOADS_PER_START };
-        for batch in chosen.chunks(each * self.new.system.jobs.max(1)) {
+        for batch in chosen.chunks(each * self.new.system.campaign.jobs.max(1)) {
             if end > 0 && self.new.system.early_end().is_some() {
                 break;
             }

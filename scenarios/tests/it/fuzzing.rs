@@ -229,7 +229,7 @@ fn a_batch_that_another_process_is_at_work_on_is_refused() {
     let batch = Batch { store: Some(Store::new(folder.path())), ..batch(&[None], 2) };
     let first = Heard { stop_after: Some(1), ..Heard::default() };
     run(&Batch { jobs: 1, store: batch.store.clone(), ..self::batch(&[None], 2) }, &first);
-    let held = std::fs::File::open(of_batch(folder.path(), "lock")).unwrap();
+    let held = std::fs::File::open(of_batch(folder.path(), "jsonl")).unwrap();
     held.lock().unwrap();
     let stack: Arc<dyn Stack> = Arc::new(Journal);
     let error = fuzz(&batch, &stack, &Heard::default(), &AtomicBool::new(false)).unwrap_err().to_string();

@@ -56,7 +56,6 @@ pub(super) fn trace(program: &Program, failures: &[Failure], each: Duration) -> 
         return Ok(());
     }
     let stop = interrupt::flag("no further failure is shrunk")?;
-    stop.store(interrupt::has_come(), Ordering::Relaxed);
     // A sweep's last line of JSON is its result.
     let say = |line: String| {
         if program.json() { eprintln!("{}", harmless(&line)) } else { println!("{}", harmless(&line)) }

@@ -1,6 +1,7 @@
 //! What a batch prints while it runs.
 
 use crate::batch::progress::Progress;
+use crate::cli::FuzzArgs;
 use crate::forms::{batch, swept};
 use crate::program::Program;
 use scenarios::expectation::Judgement;
@@ -10,18 +11,17 @@ use scenarios::store::{Broken, RunSummary};
 use serde_json::{Value, json};
 use sim::text::harmless;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use std::thread::ThreadId;
+use std::time::Duration;
 
 /// Prints events of the batch, one per line.
 pub(super) struct Lines<'a> {
     program: &'a Program,
     pub(super) progress: Progress,
-    /// With `--fail-fast` or a compose file: ends the batch, and whether a failure did.
-    pub(super) enough: Option<(Arc<AtomicBool>, AtomicBool)>,
-    /// Whether any failure ends it. Otherwise only a cluster that doesn't serve before its faults does, as on every seed.
-    fails_fast: bool,
+    arguments: &'a FuzzArgs,
+    /// Whether the system is a compose file. If it doesn't serve before its faults, it won't on another seed either.
+    is_compose: bool,
     /// Reasons that were reported: a full disk is one problem, not one per run.
     troubles: Mutex<BTreeSet<String>>,
     /// By thread: laws that its last run broke unexpectedly, until that is reported.
@@ -33,12 +33,11 @@ pub(super) struct Lines<'a> {
 }
 
 impl<'a> Lines<'a> {
-    /// With `stop`, a failure may end the batch.
-    pub(super) fn new(program: &'a Program, stop: Option<Arc<AtomicBool>>, fails_fast: bool) -> Self {
-        let (progress, enough) =
-            (Progress::new(program.common.quiet), stop.map(|stop| (stop, AtomicBool::new(false))));
+    pub(super) fn new(program: &'a Program, arguments: &'a FuzzArgs, is_compose: bool) -> Self {
+        let progress =
+            Progress::new(program.common.quiet).within(arguments.time_limit.map(Duration::from_nanos));
         let (troubles, broken, found, flows) = Default::default();
-        Self { program, progress, enough, fails_fast, troubles, broken, found, flows }
+        Self { program, progress, arguments, is_compose, troubles, broken, found, flows }
     }
 
     fn tell(&self, run: &Run, notice: &Notice<'_>) {
@@ -63,12 +62,6 @@ impl<'a> Lines<'a> {
             self.progress
                 .beside(|| println!("{}, seed {}: {}", batch::target(run), run.seed, harmless(line)));
         }
-    }
-
-    fn is_enough(&self, result: &RunResult) -> bool {
-        let is_idle =
-            matches!(result, RunResult::Ended(run) if run.shows_nothing().is_some() && run.faults.is_empty());
-        result.has_failed() && (self.fails_fast || is_idle)
     }
 
     /// Notes what a run of this thread broke unexpectedly.
@@ -98,6 +91,12 @@ impl Events for Lines<'_> {
         crate::interrupt::has_come()
     }
 
+    fn is_enough(&self, _: &Run, result: &RunResult) -> bool {
+        let is_idle =
+            matches!(result, RunResult::Ended(run) if run.shows_nothing().is_some() && run.faults.is_empty());
+        result.has_failed() && (self.arguments.fail_fast || self.is_compose && is_idle)
+    }
+
     fn event(&self, event: &Event<'_>) {
         match event {
             Event::Begun { runs, done, distinct } => self.progress.begin(*runs, *done, Some(*distinct)),
@@ -114,10 +113,6 @@ impl Events for Lines<'_> {
                 }
                 self.progress.ended();
                 self.note(result);
-                if let Some((stop, failed)) = self.enough.as_ref().filter(|_| self.is_enough(result)) {
-                    failed.store(true, Ordering::Relaxed);
-                    stop.store(true, Ordering::Relaxed);
-                }
                 if self.program.json() {
                     let line = ended(run, result);
                     self.progress.beside(|| println!("{line}"));

@@ -24,7 +24,6 @@ use review::study::Study;
 use scenarios::case::Case;
 use sim::plan::Plan;
 use std::ops::Range;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 use survive::system::System;
 use survive::trial::{Effort, Remedy, Subject};
@@ -118,7 +117,7 @@ impl<'a> Entrance<'a> {
             percent(unserved),
             review.why
         );
-        let is_stopped = || system.stop.load(Ordering::Relaxed);
+        let is_stopped = || system.campaign.is_interrupted();
         let remedies =
             if is_stopped() { Vec::new() } else { remedies(subject, &deployed.cases, inputs, &runs) };
         let few = seeds.div_ceil(3);
@@ -251,9 +250,9 @@ impl<'a> Entrance<'a> {
             stack: &program.stack,
             run: &RUN,
             budget: program.budget(),
-            jobs: system.jobs,
+            jobs: system.campaign.jobs,
             ledger: ledger.as_deref(),
-            stop: &system.stop,
+            stop: &system.campaign.stop,
         };
         say(program, &format!("requests to {}: {what} …", subject.way[0].roles.join(" or ")));
         let (progress, users_apart) = (Shown(Progress::new(program.common.quiet)), subject.users_apart());

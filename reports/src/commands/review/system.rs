@@ -16,7 +16,6 @@ use review::words;
 use sim::plan::Plan;
 use sim::text::harmless;
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 use survive::cluster::is_cluster;
@@ -100,7 +99,7 @@ pub(super) fn review(
         add_guesses(program, &mut reviewed, missed_by_guess);
         reviewed.answers.push(answer);
         reviewed.trouble = reviewed.trouble.max(trouble);
-        reviewed.is_interrupted = opened.system.stop.load(Ordering::Relaxed);
+        reviewed.is_interrupted = opened.system.campaign.is_interrupted();
         if reviewed.is_interrupted {
             break;
         }
@@ -238,7 +237,7 @@ fn observed(
     let mut other = System {
         plan,
         store: system.store.clone(),
-        stop: system.stop.clone(),
+        campaign: system.campaign.clone(),
         idle: BTreeSet::new(),
         unstored: Default::default(),
         studied: Default::default(),

@@ -1,16 +1,18 @@
 //! Asks the questions of a survey, keeps each answer, and says how to get those that are missing.
 
-use super::progress::Progress;
+use super::files::read_baseline;
 use super::{SurviveArgs, say};
+use crate::batch::progress::Progress;
 use crate::program::Program;
 use crate::survive::forms;
+use anyhow::Result;
+use scenarios::identity::Inputs;
 use scenarios::sandbox::Cut;
 use sim::plan::Plan;
 use sim::text::counted;
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::atomic::Ordering;
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, PoisonError};
 use survive::answer::{Answer, Outcome};
 use survive::journal::Journal;
 use survive::question::Question;
@@ -70,31 +72,33 @@ pub(super) fn resumed(
 /// Asks what neither the journal nor the `earlier` part of this call has, and shows each answer when it comes.
 pub(super) fn ask(
     program: &Program,
+    arguments: &SurviveArgs,
     system: &System<'_>,
     questions: &[Question],
     start: &Start,
     journal: &Journal,
     earlier: &[Answer],
-) -> Asked {
-    ask_some(program, system, (questions, questions.len()), start, journal, earlier)
+) -> Result<Asked> {
+    ask_some(program, arguments, system, (questions, questions.len()), start, journal, earlier)
 }
 
 /// The same for the first `questions` of a `total` that several calls ask.
 pub(super) fn ask_some(
     program: &Program,
+    arguments: &SurviveArgs,
     system: &System<'_>,
     (questions, total): (&[Question], usize),
     start: &Start,
     journal: &Journal,
     earlier: &[Answer],
-) -> Asked {
+) -> Result<Asked> {
     let by_id = BTreeMap::from_iter(questions.iter().map(|question| (&question.id, question)));
     let question = |answer: &Answer| by_id.get(&answer.id).copied().filter(|own| answer.is_to(own));
     // A rehearsal completes the others, and they are shown then.
     let is_whole = |answer: &&Answer| {
         question(answer).is_none_or(|own| survive::change::subject(&system.plan, own).is_none())
     };
-    let mut known = journal.answers();
+    let (file, mut known) = journal.open()?;
     known.retain(|answer| question(answer).is_some_and(|own| !earlier.iter().any(|one| one.is_to(own))));
     let is_json = program.json() && !system.studied.is_part;
     let count = known.len();
@@ -110,45 +114,60 @@ pub(super) fn ask_some(
             .for_each(|answer| println!("{}", forms::line(answer)));
     }
     known.extend(earlier.iter().filter(|answer| question(answer).is_some()).cloned());
-    let progress = Mutex::new(Progress::new(total, known.len(), program.common.quiet));
-    let unkept = OnceLock::new();
+    let progress = Progress::new(program.common.quiet).within(system.campaign.time_left());
+    progress.begin_survey(total, known.len());
+    let (file, is_decisive) = (Mutex::new((file, None)), decisive(arguments, system, questions)?);
     let on = |answer: &Answer| {
-        let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
         // The table of the stages follows, so the bar is enough for them.
         let is_told = !(progress.has_bar() && question(answer).is_some_and(Question::is_stage));
-        let say = |program: &Program, line: &str| {
-            if is_told {
-                say(program, line);
-            }
-        };
-        if answer.is_unconfirmed && system.studied.is_part {
-            return;
-        } else if answer.is_unconfirmed {
-            return progress
-                .remark(|| say(program, &format!("     {}: {}", answer.question, answer.brief())));
+        let tell = |line: String| is_told.then(|| say(program, &line));
+        if answer.is_unconfirmed {
+            let line =
+                (!system.studied.is_part).then(|| format!("     {}: {}", answer.question, answer.brief()));
+            return progress.beside(|| _ = line.and_then(tell));
+        }
+        if is_whole(&answer) && is_decisive(answer) {
+            system.campaign.fail_fast();
         }
         // A call with a higher limit asks it again.
-        if answer.limit.is_none()
-            && let Err(error) = journal.add(answer)
-        {
-            unkept.get_or_init(|| error.to_string());
+        if answer.limit.is_none() {
+            let (file, unkept) = &mut *file.lock().unwrap_or_else(PoisonError::into_inner);
+            *unkept = file.add(answer, &Inputs::default()).err().map(|error| error.to_string());
         }
-        progress.answered(question(answer).is_some_and(|question| !question.is_skipped), |done| {
+        progress.count(question(answer).is_some_and(|question| !question.is_skipped), |done| {
             if !is_whole(&answer) {
                 return;
             }
             if is_json {
                 println!("{}", forms::line(answer));
             } else if answer.outcome != Outcome::NotTested || answer.has_stand_ins {
-                say(program, &format!("{done:4}/{total} {}: {}", answer.question, answer.brief()));
+                tell(format!("{done:4}/{total} {}: {}", answer.question, answer.brief()));
             }
         });
     };
     let (answers, error) = system.ask(questions, known, start, &on);
+    progress.finish();
     for answer in answers.iter().filter(is_whole).filter(|answer| answer.is_unconfirmed && is_json) {
         println!("{}", forms::line(answer));
     }
-    Asked { answers, known: count, error, unkept: unkept.into_inner(), is_unserved: false }
+    let unkept = file.into_inner().unwrap_or_else(PoisonError::into_inner).1;
+    Ok(Asked { answers, known: count, error, unkept, is_unserved: false })
+}
+
+/// With `--fail-fast`, tells whether an answer to one of `questions` fails the command, whatever the others are.
+fn decisive(
+    arguments: &SurviveArgs,
+    system: &System<'_>,
+    questions: &[Question],
+) -> Result<impl Fn(&Answer) -> bool + use<>> {
+    let baseline =
+        arguments.baseline.as_deref().filter(|_| arguments.fail_fast).map(read_baseline).transpose()?;
+    let before = baseline.map(|before| survive::released::translated(&before, questions));
+    // A baseline has only the results that parts add up to, and a survey may expect a stage of a bad configuration to fail.
+    let is_rollout = arguments.from.is_some() && before.is_none() && questions.iter().all(Question::is_stage);
+    let (counts, fail_on) =
+        (arguments.fail_fast && (!system.studied.is_part || is_rollout), arguments.fail_on);
+    Ok(move |answer: &Answer| counts && crate::survive::fails(answer, before.as_deref(), fail_on))
 }
 
 impl Asked {
@@ -169,7 +188,10 @@ impl Asked {
         }
         let skipped = questions.iter().filter(|question| question.is_skipped).count();
         let (why, needs) = match () {
-            () if system.stop.load(Ordering::Relaxed) => ("interrupted", ""),
+            () if system.campaign.has_failed_fast() => {
+                return Some("stopped at the first failure".to_owned());
+            }
+            () if system.campaign.is_interrupted() => ("interrupted", ""),
             () if self.error.as_ref().is_some_and(anyhow::Error::is::<Cut>) => HIGHER,
             () if self.error.is_some() => ("an error ended the survey", ""),
             () if is_whole => HIGHER,

@@ -17,7 +17,6 @@ use catalogue::{Kind, Selector};
 use import::change::Comparison;
 use scenarios::fuzz::Shard;
 use sim::text::harmless;
-use std::sync::atomic::Ordering;
 use std::time::Instant;
 use survive::answer::Answer;
 use survive::change::Sources;
@@ -127,10 +126,10 @@ pub(super) fn rehearse(
     unwritten.extend(
         arguments.shard.and_then(|shard| keep(shard, system, &whole, (&start, &answers, &about)).err()),
     );
-    match left {
-        Some(left) => say(program, &left),
-        None if system.is_late() || system.is_stopped() => {}
-        None => journals.iter().chain(&journal).for_each(Journal::close),
+    let is_left =
+        left.inspect(|left| say(program, left)).is_some() || system.is_late() || system.is_stopped();
+    if !is_left || system.campaign.has_failed_fast() {
+        journals.iter().chain(&journal).for_each(Journal::close);
     }
     Ok(despite(
         exit(arguments, &opened, &survey, &whole, &answers),
@@ -180,10 +179,11 @@ fn exit(
     let is_done = whole.staged.is_done(arguments.shard.unwrap_or_default());
     let is_changed = whole.staged.change.units.iter().any(Unit::is_changed);
     let is_rolled_out = whole.staged.upgrade.has_started || whole.staged.upgrade.has(Kind::Upgraded);
-    let is_cut_short = !is_done && (arguments.time_limit.is_none() || !is_rolled_out);
+    let is_cut_short = !is_done && (arguments.time_limit.is_none() || !is_rolled_out)
+        || opened.system.campaign.has_failed_fast();
     match judge(survey, false, arguments.strict && (arguments.shard.is_none() || !is_done)) {
         // The time limit stops runs too, and leaves the verdict.
-        _ if opened.system.stop.load(Ordering::Relaxed) => Exit::Interrupted,
+        _ if opened.system.campaign.is_interrupted() => Exit::Interrupted,
         Exit::Success | Exit::Undecided if !is_changed && !whole.unapplied.is_empty() => Exit::NothingRan,
         Exit::Success if is_cut_short => Exit::NothingRan,
         Exit::Success if !arguments.check.is_empty() && answers.iter().any(Answer::has_failed) => {

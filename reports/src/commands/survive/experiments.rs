@@ -91,7 +91,7 @@ pub(super) fn ask(
     let journal =
         answers::journal(program, arguments, &judge::experiments(&opened.described.plan, &[]), &part);
     let journal = answers::resumed(program, arguments, &start, journal);
-    let got = answers::ask(program, system, &asked, &start, &journal, earlier);
+    let got = answers::ask(program, arguments, system, &asked, &start, &journal, earlier)?;
     // Experiments charge no costs, but a baseline passes its profile on.
     start.costs.profile = costs.given();
     Ok(Some(First { rare: known - questions.len(), start, questions, shard, got, journal, is_all }))

@@ -1,21 +1,21 @@
 //! Starts the system of a survey, or says why it doesn't serve.
 
-use super::{Described, SurviveArgs, call, files, progress, pushes, say, say_notes};
+use super::{Described, SurviveArgs, call, files, pushes, say, say_notes};
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::program::Program;
 use crate::survive::{builds, origins};
 use anyhow::Result;
+use scenarios::campaign::Campaign;
 use scenarios::sandbox::{Budget, Cut};
 use std::collections::BTreeSet;
+use std::io::IsTerminal;
 use std::path::Path;
 use std::sync::OnceLock;
-use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use survive::journal::Journal;
 use survive::start::{Failure, Start};
-use survive::system::Studied;
-use survive::system::System;
+use survive::system::{Pace, Studied, System};
 
 /// A system that can run.
 pub(crate) struct Opened<'a> {
@@ -30,22 +30,23 @@ pub(super) fn open<'a>(
     arguments: &SurviveArgs,
     described: Described,
 ) -> Result<Option<Opened<'a>>> {
+    let (time_limit, stop) =
+        (arguments.time_limit.map(Duration::from_nanos), interrupt::flag("the answers so far follow")?);
+    // On a terminal, the line takes the place of the bar, which is drawn again.
+    let tell: fn(&str) =
+        |line| eprintln!("{}{line}", if std::io::stderr().is_terminal() { "\r\x1b[2K" } else { "" });
     let system = System {
         stack: &program.stack,
         plan: described.plan.clone(),
         store: program.store().optional(),
-        jobs: program.jobs(arguments.jobs),
+        campaign: Campaign::new(program.jobs(arguments.jobs), time_limit, stop),
         idle: BTreeSet::new(),
-        stop: interrupt::flag("the answers so far follow")?,
-        deadline: arguments
-            .time_limit
-            .and_then(|limit_ns| Instant::now().checked_add(Duration::from_nanos(limit_ns))),
         budget: program.limited(Budget { memory_bytes: u64::MAX, ..Budget::default() }),
         unstored: OnceLock::new(),
         studied: Studied::new(
             files::written(arguments).map(Path::to_owned).collect(),
             arguments.fresh,
-            progress::pace(program, arguments),
+            Pace::new(time_limit, !arguments.no_lines, (!program.common.quiet).then_some(tell)),
         ),
     };
     let opened = Opened { system, described, rehearsed: pushes::Rehearsed::default() };
@@ -111,7 +112,7 @@ impl Opened<'_> {
 
     /// The exit code if it is stopped before its first question.
     pub(super) fn stopped(&self) -> Exit {
-        if self.system.stop.load(Ordering::Relaxed) {
+        if self.system.campaign.is_interrupted() {
             return Exit::Interrupted;
         }
         eprintln!(

@@ -10,7 +10,6 @@ use judge::change::Change;
 use sim::description::Workload;
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Instant;
 use survive::answer::Answer;
 use survive::change::{Rehearsal, Sources, Subject, subject};
 use survive::question::Question;
@@ -23,15 +22,15 @@ pub(super) struct Rehearsed(BTreeMap<Subject, (Rehearsal, Plan, Change)>);
 impl Opened<'_> {
     /// Under a time limit, the team's bad configurations come before all experiments. Returns whether any was rehearsed.
     pub(super) fn rehearse_pushes(&mut self, program: &Program, arguments: &SurviveArgs) -> Result<bool> {
-        let (plan, now) = (&self.described.plan, Instant::now());
-        let Some(deadline) = self.system.deadline.filter(|deadline| *deadline > now) else {
+        let (plan, whole) = (&self.described.plan, self.system.campaign.clone());
+        if whole.time_left().is_none_or(|left| left.is_zero()) {
             return Ok(false);
-        };
+        }
         let asked = chosen(survive::questions::guessed(plan), Vec::new(), arguments, None);
         let mut pushes = Vec::from_iter(asked.iter().filter_map(|question| subject(plan, question)));
         pushes.retain(|own| *own != Subject::Next);
         // A shard doesn't know yet which questions it gets. Each call repeats the upgrade, so it must leave time for others.
-        self.system.deadline = Some(now + (deadline - now) / 3);
+        self.system.campaign = whole.share(3);
         for own in pushes.iter().filter(|_| arguments.shard.is_none()) {
             self.rehearsed.add(program, arguments, &self.system, &self.described, own.clone())?;
             if self.system.is_late() {
@@ -40,7 +39,7 @@ impl Opened<'_> {
                 break;
             }
         }
-        self.system.deadline = Some(deadline);
+        self.system.campaign = whole;
         Ok(!self.rehearsed.0.is_empty())
     }
 }

@@ -1,4 +1,4 @@
-//! Hands the jobs of a sweep to threads, and lets their results decide on the next ones.
+//! The strategy of a sweep: proposes its jobs, and lets their results decide on the next ones.
 //!
 //! Results count in the order of their jobs, and each job is chosen after a fixed number of them. So the order of strikes depends
 //! neither on the number of threads nor on their speed.
@@ -14,12 +14,12 @@ use super::shards::Dealer;
 use super::strike::{Family, Strike};
 use super::system::System;
 use super::{Count, Notice, Outcome, State, Sweep, Swept};
+use crate::campaign::{End, Strategy};
 use crate::fuzz::RunResult;
 use crate::fuzz::journal::Entry;
 use crate::fuzz::work::lock;
 use std::collections::VecDeque;
 use std::sync::Mutex;
-use std::sync::mpsc::{self, Receiver, Sender};
 use std::time::Duration;
 
 /// The least and the most jobs whose results the next ones don't wait for.
@@ -55,7 +55,29 @@ struct Task {
     job: Job,
     known: Vec<Blamed>,
     batch_index: u64,
-    reply: Sender<(Job, Outcome)>,
+}
+
+/// A job that has ended, and its index in the batch.
+type Reply = (u64, Job, Outcome);
+
+/// The jobs that are chosen, until their results have counted.
+struct Rounds<'a, 'b, 'c> {
+    sweep: &'a Sweep<'c>,
+    system: &'a System,
+    pairs: &'a Mutex<Pairs>,
+    rotation: &'a mut Rotation,
+    agenda: &'a mut Agenda<'b>,
+    swept: &'a mut Swept,
+    /// The number of the batch's runs so far.
+    runs: &'a mut u64,
+    /// Those that no thread has taken.
+    waiting: VecDeque<Task>,
+    /// All in their order, each with its key in the rotation, and its result once it has one.
+    open: VecDeque<(Option<String>, Option<Reply>)>,
+    /// How many more results must count before further jobs are chosen.
+    awaited: usize,
+    is_cut: bool,
+    estimate_at: usize,
 }
 
 impl<'a> Agenda<'a> {
@@ -148,99 +170,30 @@ impl Sweep<'_> {
         swept: &mut Swept,
         runs: &mut u64,
     ) {
-        let (pairs, (tasks, taken)) = (Mutex::new(pairs), mpsc::channel::<Task>());
-        let taken = Mutex::new(taken);
-        let take_tasks = || {
-            for Task { job, known, batch_index, reply } in std::iter::from_fn(|| lock(&taken).recv().ok()) {
-                let outcome =
-                    self.outcome(system, &pairs, &job, &known, batch_index).unwrap_or_else(|error| {
-                        self.work.lose(&self.run_of_seed(), &error);
-                        Outcome::Nothing
-                    });
-                // Nobody listens after a panic.
-                let _ = reply.send((job, outcome));
-            }
-        };
-        std::thread::scope(|scope| {
-            (0..self.work.batch.jobs.clamp(1, AHEAD.1)).for_each(|_| drop(scope.spawn(take_tasks)));
-            self.deal(system, &pairs, tasks, agenda, swept, runs);
-        });
-    }
-
-    fn deal(
-        &self,
-        system: &System,
-        pairs: &Mutex<Pairs>,
-        tasks: Sender<Task>,
-        agenda: &mut Agenda<'_>,
-        swept: &mut Swept,
-        runs: &mut u64,
-    ) {
-        let mut rotation = lock(&self.rotation);
+        let (pairs, mut rotation) = (Mutex::new(pairs), lock(&self.rotation));
         swept.postponed = rotation.known();
-        let mut open: VecDeque<(Option<String>, Receiver<_>)> = VecDeque::new();
-        let (mut is_cut, mut estimate_at) = (false, agenda.done + 1);
-        loop {
-            let (most, is_round) = agenda.window(system);
-            while open.len() < most
-                && !is_cut
-                && let Some((job, key)) = agenda.next(system, &mut rotation)
-            {
-                let (reply, replied) = mpsc::channel();
-                let task = Task { job, known: agenda.known.clone(), batch_index: *runs, reply };
-                tasks.send(task).expect("the threads wait for tasks");
-                open.push_back((key, replied));
-                *runs += 1;
-            }
-            if open.is_empty() {
-                let is_done = !is_cut && !agenda.is_opening();
-                if is_done && self.fills && agenda.dense.is_some() && !agenda.is_filling {
-                    agenda.is_filling = true;
-                    self.tell(&Notice::Fills);
-                    continue;
-                }
-                let is_filled = agenda.is_filling && swept.untried() == 0;
-                swept.state = if is_done || is_filled { State::Complete } else { State::Stopped };
-                return;
-            }
-            for (key, replied) in open.drain(..if is_round { open.len() } else { 1 }) {
-                agenda.done += 1;
-                match replied.recv().expect("a sandbox catches panics") {
-                    (Job::Strike(strike), Outcome::Struck(entry, blamed)) => {
-                        rotation.struck(key, entry.result.has_failed());
-                        self.struck(system, &mut lock(pairs), agenda, strike, &entry, blamed);
-                    }
-                    (Job::Count(first), Outcome::Counted(seconds)) => {
-                        let seconds = lock(pairs).untried(&first, seconds);
-                        seconds.into_iter().for_each(|second| agenda.queue.add(Job::Strike(second)));
-                    }
-                    // There is no end to these, so none is left out.
-                    (Job::Strike(strike), _)
-                        if agenda.is_filling && strike.family == Family::Dense && !strike.is_prolonged() =>
-                    {
-                        agenda.queue.counts.entry(Family::Dense).or_default().planned -= 1;
-                        is_cut = true;
-                    }
-                    _ => is_cut |= (self.is_over)(),
-                }
-            }
-            (swept.state, swept.strikes, swept.finds) =
-                (State::Stopped, agenda.queue.counts.clone(), agenda.queue.finds.clone());
-            swept.styles.clone_from(&agenda.queue.styles);
-            swept.strikes.retain(|_, count| *count != Count::default());
-            swept.avoided = agenda.dense.iter().flat_map(|dense| dense.avoider.all()).collect();
-            if let Err(error) = rotation.save() {
-                self.work.lose(&swept.run, &error);
-            }
-            // For a merge, if this process is killed.
-            if !is_cut && lock(&self.journal).runs() == 0 {
-                self.note(&Line::Swept(swept.clone()));
-            }
-            if agenda.done >= estimate_at && !agenda.is_opening() && self.work.batch.time_limit.is_none() {
-                estimate_at = 8 * agenda.done;
-                self.tell(&Notice::Left(agenda.time_left(system, self.work.batch.jobs)));
-            }
-        }
+        let (waiting, open, awaited, is_cut) = Default::default();
+        let (pairs, rotation, estimate_at) = (&pairs, &mut *rotation, agenda.done + 1);
+        let mut rounds = Rounds {
+            sweep: self,
+            system,
+            pairs,
+            rotation,
+            agenda,
+            swept,
+            runs,
+            waiting,
+            open,
+            awaited,
+            is_cut,
+            estimate_at,
+        };
+        rounds.begin();
+        self.work.campaign.run(&mut rounds, |Task { job, known, batch_index }| {
+            let outcome = self.outcome(system, pairs, &job, &known, batch_index);
+            let outcome = outcome.inspect_err(|error| self.work.lose(&self.run_of_seed(), error));
+            (batch_index, job, outcome.unwrap_or(Outcome::Nothing))
+        });
     }
 
     /// Counts the run of `strike`, and adds the jobs that follow from it.
@@ -273,5 +226,104 @@ impl Sweep<'_> {
         let parts = strike.parts.iter().filter(|_| is_missed || has_failed || entry.result.is_error());
         parts.for_each(|part| queue.add(Job::Strike(part.clone())));
         pairs.after(system, strike, entry).into_iter().for_each(|job| queue.add(job));
+    }
+}
+
+impl Strategy for Rounds<'_, '_, '_> {
+    type Job = Task;
+    type Result = Reply;
+
+    fn propose(&mut self) -> Option<Task> {
+        self.waiting.pop_front()
+    }
+
+    fn hear(&mut self, reply: Reply) {
+        let place = self.open.len() - (*self.runs - reply.0) as usize;
+        self.open[place].1 = Some(reply);
+        while let Some((key, Some((_, job, outcome)))) = self.open.pop_front_if(|(_, reply)| reply.is_some())
+        {
+            self.count(key, job, outcome);
+            self.awaited -= 1;
+            if self.awaited == 0 {
+                self.end();
+                self.begin();
+            }
+        }
+    }
+
+    /// The journal's results count even without time. Other jobs then end at once.
+    fn outlasts(&self, _: End) -> bool {
+        true
+    }
+}
+
+impl Rounds<'_, '_, '_> {
+    /// Chooses the jobs of the next round, or else notes how the sweep has ended.
+    fn begin(&mut self) {
+        let Self { sweep, system, agenda, .. } = self;
+        let (most, is_round) = agenda.window(system);
+        while self.open.len() < most
+            && !self.is_cut
+            && let Some((job, key)) = agenda.next(system, self.rotation)
+        {
+            self.waiting.push_back(Task { job, known: agenda.known.clone(), batch_index: *self.runs });
+            self.open.push_back((key, None));
+            *self.runs += 1;
+        }
+        self.awaited = if is_round { self.open.len() } else { 1 };
+        if self.open.is_empty() {
+            let is_done = !self.is_cut && !agenda.is_opening();
+            if is_done && sweep.fills && agenda.dense.is_some() && !agenda.is_filling {
+                agenda.is_filling = true;
+                sweep.tell(&Notice::Fills);
+                return self.begin();
+            }
+            let is_filled = agenda.is_filling && self.swept.untried() == 0;
+            self.swept.state = if is_done || is_filled { State::Complete } else { State::Stopped };
+        }
+    }
+
+    fn count(&mut self, key: Option<String>, job: Job, outcome: Outcome) {
+        let Self { sweep, system, pairs, agenda, .. } = self;
+        agenda.done += 1;
+        match (job, outcome) {
+            (Job::Strike(strike), Outcome::Struck(entry, blamed)) => {
+                self.rotation.struck(key, entry.result.has_failed());
+                sweep.struck(system, &mut lock(pairs), agenda, strike, &entry, blamed);
+            }
+            (Job::Count(first), Outcome::Counted(seconds)) => {
+                let seconds = lock(pairs).untried(&first, seconds);
+                seconds.into_iter().for_each(|second| agenda.queue.add(Job::Strike(second)));
+            }
+            // There is no end to these, so none is left out.
+            (Job::Strike(strike), _)
+                if agenda.is_filling && strike.family == Family::Dense && !strike.is_prolonged() =>
+            {
+                agenda.queue.counts.entry(Family::Dense).or_default().planned -= 1;
+                self.is_cut = true;
+            }
+            _ => self.is_cut |= (sweep.is_over)(),
+        }
+    }
+
+    /// Notes what the sweep has covered after a round.
+    fn end(&mut self) {
+        let Self { sweep, system, agenda, swept, .. } = self;
+        (swept.state, swept.strikes, swept.finds) =
+            (State::Stopped, agenda.queue.counts.clone(), agenda.queue.finds.clone());
+        swept.styles.clone_from(&agenda.queue.styles);
+        swept.strikes.retain(|_, count| *count != Count::default());
+        swept.avoided = agenda.dense.iter().flat_map(|dense| dense.avoider.all()).collect();
+        if let Err(error) = self.rotation.save() {
+            sweep.work.lose(&swept.run, &error);
+        }
+        // For a merge, if this process is killed.
+        if !self.is_cut && lock(&sweep.journal).runs() == 0 {
+            sweep.note(&Line::Swept(Swept::clone(swept)));
+        }
+        if agenda.done >= self.estimate_at && !agenda.is_opening() && sweep.work.campaign.deadline.is_none() {
+            self.estimate_at = 8 * agenda.done;
+            sweep.tell(&Notice::Left(agenda.time_left(system, sweep.work.campaign.jobs)));
+        }
     }
 }

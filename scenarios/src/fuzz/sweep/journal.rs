@@ -1,23 +1,17 @@
 //! What the jobs of a sweep have found out, one line each.
 //!
 //! The order of jobs depends only on earlier results. So a sweep continues by beginning again, and taking the known results from here.
-#![expect(clippy::disallowed_methods, reason = "the journal is a file of the machine")]
 
 use super::{FOLDER, Outcome, Swept};
+use crate::campaign::Journal;
 use crate::error::ScenarioError;
-use crate::fuzz::journal::{Entry, lines};
+use crate::fuzz::journal::Entry;
 use crate::fuzz::{Run, Shard, Struck};
 use crate::identity::{self, Input, Inputs};
-use crate::store::{Store, cannot, program_digest};
+use crate::store::{Store, program_digest};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs::{File, OpenOptions, TryLockError};
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
-
-/// File extensions of unfinished and finished journals.
-const OPEN: &str = "jsonl";
-const DONE: &str = "done.jsonl";
 
 /// The first line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,8 +45,6 @@ pub(super) enum Line<O = Outcome> {
     Header(Header),
     /// The digest of a job's plan, and its outcome.
     Job(String, O),
-    /// What the jobs that follow have used of the host.
-    Inputs(Vec<Input>),
     /// The state after a round.
     Swept(Swept),
 }
@@ -64,8 +56,6 @@ pub(super) struct Content {
     pub(super) jobs: Vec<(String, Outcome)>,
     pub(super) swept: Option<Swept>,
     pub(super) inputs: Vec<Input>,
-    /// The length of its whole lines.
-    bytes: u64,
 }
 
 impl Content {
@@ -85,7 +75,6 @@ impl Content {
                 }
                 content.jobs.push((key, outcome));
             }
-            Ok(Line::Inputs(inputs)) => content.inputs.extend(inputs),
             Ok(Line::Swept(mut swept)) => {
                 swept.finds.iter_mut().for_each(|find| relocate(&mut find.strike));
                 content.swept = Some(swept);
@@ -93,8 +82,8 @@ impl Content {
             // Without one of its results, the rest can't be trusted.
             Err(_) => content.header = None,
         };
-        let bytes = File::open(path).and_then(|file| lines(&file, &mut add));
-        Ok(Self { bytes: bytes.map_err(|error| cannot("read", path, &error))?, ..content })
+        let inputs = Journal::read(path, &mut add)?;
+        Ok(Self { inputs, ..content })
     }
 }
 
@@ -106,52 +95,41 @@ pub(super) enum Before {
     Finished,
 }
 
-/// The journal of one scenario, seed and shard.
+/// The journal of one scenario, seed and shard, with the results that earlier commands have left in it.
 #[derive(Default)]
-pub(super) struct Journal {
-    file: Option<(PathBuf, File)>,
+pub(super) struct Known {
+    journal: Journal,
     known: BTreeMap<String, Vec<Outcome>>,
     /// The last state that earlier commands have noted.
     swept: Option<Swept>,
     is_opened: bool,
-    /// Number of inputs that this command has written.
-    written: usize,
 }
 
-impl Journal {
+impl Known {
     pub(super) fn open(store: &Store, header: Header) -> Result<(Self, Option<Before>), ScenarioError> {
-        let (folder, path) =
-            (store.folder().join(FOLDER), path(store, &header.batch, header.shard, header.index));
-        let open = |()| OpenOptions::new().append(true).create(true).open(&path);
-        let file = std::fs::create_dir_all(&folder)
-            .and_then(open)
-            .map_err(|error| cannot("write", &path, &error))?;
-        if let Err(TryLockError::WouldBlock) = file.try_lock() {
-            let reason = "another hogwash is at work on this sweep in this store".to_owned();
-            return Err(ScenarioError::File { what: "use", path: path.display().to_string(), reason });
-        }
+        let path = path(store, &header.batch, header.shard, header.index);
+        let journal = Journal::open(&path, "sweep")?;
+        journal.check()?;
         let content = Content::read(&path, store)?;
         let stale = identity::changed(&content.inputs);
-        let is_same = stale.is_none() && content.header.as_ref() == Some(&header);
-        file.set_len(if is_same { content.bytes } else { 0 })
-            .map_err(|error| cannot("write", &path, &error))?;
-        let was_finished = Content::read(&path.with_extension(DONE), store).is_ok_and(|done| {
+        let was_finished = Content::read(&Journal::finished(&path), store).is_ok_and(|done| {
             done.header.as_ref() == Some(&header) && identity::changed(&done.inputs).is_none()
         });
         // The results of a finished sweep must not be merged for those of this one.
-        let _ = std::fs::remove_file(path.with_extension(DONE));
-        let mut journal = Self { file: Some((path, file)), is_opened: true, ..Self::default() };
-        if is_same {
-            journal.learn(content);
-            return Ok((journal, None));
+        Journal::remove(&Journal::finished(&path));
+        let mut known = Self { journal, is_opened: true, ..Self::default() };
+        if stale.is_none() && content.header.as_ref() == Some(&header) {
+            known.learn(content);
+            return Ok((known, None));
         }
         let changed = content.header.map(|old| {
             Before::Changed(
                 old.difference(&header).or(stale).unwrap_or_else(|| "the build of hogwash".to_owned()),
             )
         });
-        journal.add(&Line::Header(header))?;
-        Ok((journal, changed.or(was_finished.then_some(Before::Finished))))
+        known.journal.restart(&Line::<Outcome>::Header(header));
+        known.journal.check()?;
+        Ok((known, changed.or(was_finished.then_some(Before::Finished))))
     }
 
     fn learn(&mut self, content: Content) {
@@ -188,29 +166,20 @@ impl Journal {
         self.known.get_mut(key)?.pop()
     }
 
-    /// Adds `line`, after the `inputs` that it lacks. A run that the host has disturbed is left out.
-    pub(super) fn add_with(&mut self, line: &Line<&Outcome>, inputs: &Inputs) -> Result<(), ScenarioError> {
-        if matches!(line, Line::Job(_, Outcome::Struck(entry, _)) if entry.is_disturbed()) {
+    /// Adds `line`, after the `inputs` that it lacks. A run that the host has disturbed is left out, and so is all after an error.
+    pub(super) fn add(&mut self, line: &Line<&Outcome>, inputs: &Inputs) -> Result<(), ScenarioError> {
+        if matches!(line, Line::Job(_, Outcome::Struck(entry, _)) if entry.is_disturbed())
+            || self.journal.check().is_err()
+        {
             return Ok(());
         }
-        if let Some(new) = inputs.line(&mut self.written) {
-            self.add(&Line::Inputs(new.inputs))?;
-        }
-        self.add(line)
-    }
-
-    /// After an error it writes no more, since the last line may be incomplete.
-    fn add(&mut self, line: &Line<&Outcome>) -> Result<(), ScenarioError> {
-        let Some((path, file)) = &mut self.file else { return Ok(()) };
-        let line = serde_json::to_string(line).expect("a journal is JSON") + "\n";
-        let written = file.write_all(line.as_bytes()).map_err(|error| cannot("write", path, &error));
-        written.inspect_err(|_| self.file = None)
+        self.journal.add(line, inputs)
     }
 }
 
 /// The unfinished journal of sweep number `index` of a `batch`.
 pub(super) fn path(store: &Store, batch: &str, shard: Shard, index: u64) -> PathBuf {
-    store.folder().join(FOLDER).join(format!("{}{index}.{OPEN}", prefix(batch, shard)))
+    store.folder().join(FOLDER).join(format!("{}{index}.jsonl", prefix(batch, shard)))
 }
 
 fn prefix(batch: &str, Shard { part, of }: Shard) -> String {
@@ -219,19 +188,15 @@ fn prefix(batch: &str, Shard { part, of }: Shard) -> String {
 
 /// The journals in `store` whose names begin with `prefix`.
 pub(super) fn all(store: &Store, prefix: &str) -> Vec<PathBuf> {
-    let files = std::fs::read_dir(store.folder().join(FOLDER)).into_iter().flatten().flatten();
-    let named = files.filter(|file| {
-        file.file_name().to_str().is_some_and(|name| name.starts_with(prefix) && name.ends_with(OPEN))
-    });
-    Vec::from_iter(BTreeSet::from_iter(named.map(|file| file.path())))
+    let mut paths = Journal::all(&store.folder().join(FOLDER));
+    paths.retain(|path| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with(prefix)));
+    paths
 }
 
 /// Ends a shard of the sweep called `name`: it can be merged, and the next identical one starts from the beginning.
-pub fn close(store: &Store, name: &str, shard: Shard) {
-    for path in
-        all(store, &prefix(name, shard)).into_iter().filter(|path| !path.to_string_lossy().ends_with(DONE))
-    {
+pub(super) fn finish(store: &Store, name: &str, shard: Shard) {
+    for path in all(store, &prefix(name, shard)).iter().filter(|path| !Journal::is_finished(path)) {
         // Otherwise the next one repeats these results, which is no less correct.
-        let _ = std::fs::rename(&path, path.with_extension(DONE));
+        let _ = Journal::open(path, "sweep").and_then(Journal::finish);
     }
 }

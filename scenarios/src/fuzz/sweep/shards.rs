@@ -45,12 +45,12 @@ impl Dealer {
             }
         }
         self.dealt += 1;
-        (self.dealt - 1) % self.shard.of + 1 == self.shard.part
+        self.shard.owns(self.dealt - 1)
     }
 
     /// Whether this shard tries second strikes after those of `kind`.
     pub(super) fn owns(&self, kind: &str) -> bool {
-        self.owners.get(kind).is_none_or(|owner| owner + 1 == self.shard.part)
+        self.owners.get(kind).is_none_or(|owner| self.shard.owns(*owner))
     }
 }
 

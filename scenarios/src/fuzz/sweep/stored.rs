@@ -1,7 +1,7 @@
 //! What a sweep takes from earlier commands, and leaves for later ones.
 
 use super::census::Census;
-use super::journal::{self, Before, Header, Journal, Line};
+use super::journal::{self, Before, Header, Known, Line};
 use super::rotation::Rotation;
 use super::{Notice, Outcome, Sweep, Swept};
 use crate::error::ScenarioError;
@@ -25,7 +25,7 @@ impl Sweep<'_> {
             files: census.files.clone(),
             history: census.digest.clone(),
         };
-        match Journal::open(store, header.clone()) {
+        match Known::open(store, header.clone()) {
             Ok((journal, before)) => {
                 *lock(&self.rotation) = Rotation::open(store, &header);
                 (swept.continued, *lock(&self.journal)) = (journal.runs(), journal);
@@ -46,7 +46,7 @@ impl Sweep<'_> {
     }
 
     pub(super) fn note(&self, line: &Line<&Outcome>) {
-        let added = lock(&self.journal).add_with(line, &lock(&self.work.inputs));
+        let added = lock(&self.journal).add(line, &lock(&self.work.inputs));
         if let Err(error) = added {
             self.work.lose(&self.run_of_seed(), &error);
         }

@@ -25,7 +25,7 @@ impl System<'_> {
     #[must_use]
     pub fn rehearsing(&self, plan: &Plan, change: &Change) -> Self {
         // Each job repeats the upgrade, which a few chosen stages aren't worth.
-        let jobs = if change.only.is_empty() { self.jobs } else { 1 };
+        let jobs = if change.only.is_empty() { self.campaign.jobs } else { 1 };
         Self { jobs, ..self.with_plan(change::upgrading(plan, change)) }
     }
 

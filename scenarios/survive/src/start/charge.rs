@@ -74,7 +74,7 @@ impl System<'_> {
     fn warm_up(&self, measured: &mut Measured) -> Result<()> {
         let Some(plan) = &measured.warming else { return Ok(()) };
         let (meter, stop) = (Meter::detailed(), Arc::<AtomicBool>::default());
-        let enough = Enough::new(meter.clone(), self.stop.clone(), stop.clone()).warming(plan);
+        let enough = Enough::new(meter.clone(), self.campaign.stop.clone(), stop.clone()).warming(plan);
         self.limited(&stop, |limits| {
             let options = Options {
                 observers: vec![Box::new(meter.clone()), Box::new(enough)],

@@ -169,15 +169,16 @@ impl System<'_> {
     pub fn is_stopped(&self) -> bool {
         let pace = &self.studied.pace;
         let overtime = OVERTIME.0.max(pace.limit / OVERTIME.1);
-        let is_overrun = self.deadline.is_some_and(|deadline| deadline.elapsed() >= overtime);
-        self.stop.load(Ordering::Relaxed)
+        let is_overrun = self.campaign.deadline.is_some_and(|deadline| deadline.elapsed() >= overtime);
+        self.campaign.is_interrupted()
             || is_overrun && (pace.limit >= SHORTEST || pace.is_asking.load(Ordering::Relaxed))
     }
 
     /// Whether a job should now start the system in which lines are found.
     pub(crate) fn are_lines_due(&self) -> bool {
-        let left = self.deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()));
-        left.is_some_and(|left| self.studied.pace.are_lines_due(left, self.jobs))
+        self.campaign
+            .time_left()
+            .is_some_and(|left| self.studied.pace.are_lines_due(left, self.campaign.jobs))
     }
 
     /// Whether the calling job is that one.
@@ -194,8 +195,8 @@ impl System<'_> {
 
     /// Whether no further question may begin.
     pub fn is_late(&self) -> bool {
-        self.deadline
-            .is_some_and(|deadline| deadline <= Instant::now() + self.studied.pace.reserved(self.jobs))
+        let reserved = self.studied.pace.reserved(self.campaign.jobs);
+        self.campaign.has_failed_fast() || self.campaign.time_left().is_some_and(|left| left <= reserved)
     }
 }
 

@@ -105,7 +105,7 @@ impl System<'_> {
             plan,
             store: self.store.clone(),
             idle: self.idle.clone(),
-            stop: self.stop.clone(),
+            campaign: self.campaign.clone(),
             unstored: std::sync::OnceLock::new(),
             studied: Studied {
                 is_part: true,

@@ -65,7 +65,7 @@ impl System<'_> {
     pub(crate) fn beside_starts<T>(&self, study: impl FnOnce() -> T) -> T {
         let plan = judge::starting(&self.plan_for_judge());
         std::thread::scope(|scope| {
-            for _ in (1..self.jobs.min(EARLY_MAX)).filter(|_| judge::has_common_start(&plan)) {
+            for _ in (1..self.campaign.jobs.min(EARLY_MAX)).filter(|_| judge::has_common_start(&plan)) {
                 // What fails here fails in the study too.
                 scope.spawn(|| {
                     drop(self.run(&plan, Watching::for_script(&plan, &self.idle), &Arc::default(), false))

@@ -19,7 +19,8 @@ impl<'a> Version<'a> {
     pub(super) fn study(base: &System<'a>, plan: &Plan, jobs: usize) -> Result<Option<Self>> {
         let mut plan = crate::costs::without(plan);
         plan.settings.insert(judge::COMPARED.to_owned(), "true".to_owned());
-        let mut system = System { jobs, ..base.with_plan(plan) };
+        let mut system = base.with_plan(plan);
+        system.campaign.jobs = jobs;
         Ok(system.list_experiments(&|_, _| {})?.map(|study| Self { system, study }))
     }
 

@@ -77,7 +77,7 @@ pub(crate) fn ask(
     while let Some(questions) = Some(staged.questions(shard)).filter(|next| *next != asked && left.is_none())
     {
         avoid(&mut system.plan, unsafe_stages(&staged.answers));
-        let got = answers::ask(program, &system, &questions, &start, &journal, &staged.answers);
+        let got = answers::ask(program, arguments, &system, &questions, &start, &journal, &staged.answers)?;
         left = got.left(&system, arguments, &questions);
         got.error.map_or(Ok(()), Err)?;
         staged.add(got.answers);

@@ -44,6 +44,7 @@ fn obstacle(
     Some(match () {
         () if is_off(&system.plan) && !is_named => "`regressions` is off",
         () if !only.is_empty() && !is_named => "`--only worse` asks that",
+        () if system.campaign.has_failed_fast() => "fix the rollout first, or leave out `--fail-fast`",
         () if system.is_late() || system.is_stopped() => "there was no time to ask",
         () if !whole.staged.serves() && (fails || !whole.staged.upgrade.has_started) => {
             "the new version fails without any fault"
@@ -118,7 +119,8 @@ fn ask(
                 ));
             }
             let journal = journals.last().expect("the earlier answers have one");
-            let got = answers::ask_some(program, system, (questions, total), start, journal, earlier);
+            let got =
+                answers::ask_some(program, arguments, system, (questions, total), start, journal, earlier)?;
             got.left(system, arguments, questions).iter().for_each(|left| say(program, left));
             got.error.map_or(Ok(got.answers), Err)
         };

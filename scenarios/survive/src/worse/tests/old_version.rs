@@ -17,10 +17,8 @@ fn system(store: &Path, command: &str, is_fresh: bool) -> System<'static> {
         stack: &STACK,
         plan: crate::plan_of(&format!("nodes.web.run = '{command}'")),
         store: Store::new(store),
-        jobs: 1,
+        campaign: scenarios::campaign::Campaign::new(1, None, Arc::default()),
         idle: BTreeSet::new(),
-        stop: Arc::default(),
-        deadline: None,
         budget: Default::default(),
         unstored: Default::default(),
         studied: Studied::new(Vec::new(), is_fresh, Pace::default()),
@@ -95,7 +93,7 @@ fn on_seeds(mut one: Regression, harmed: Option<u64>) -> Regression {
             let key = format!("{} {question:?} None {}", work.old.on_seed(number).plan.seed, start.ready_ns);
             work.old.system.kept_answer(&key, || Ok(Some(answer))).unwrap();
         }
-        work.new.system.stop.store(true, Ordering::Relaxed);
+        work.new.system.campaign.stop.store(true, Ordering::Relaxed);
         work.on_seeds(0, &mut one, &question, [&start; 2]).unwrap();
         one
     })
@@ -121,7 +119,7 @@ fn harm_under_load_on_one_seed_is_not_enough_to_fail() {
 fn harm_is_not_judged_if_the_call_ends_before_the_old_version_has_answered() {
     let counts = |is_interrupted| {
         with_work(|work| {
-            work.new.system.stop.store(is_interrupted, Ordering::Relaxed);
+            work.new.system.campaign.stop.store(is_interrupted, Ordering::Relaxed);
             work.add(regression(None, lost_row(), &unchanged()), &Start::default()).unwrap();
             [work.found.len(), work.unjudged.len()]
         })

@@ -1,4 +1,4 @@
-//! Parts of a batch, and its first seed.
+//! The parts of a campaign that several hosts share.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -7,11 +7,11 @@ use std::str::FromStr;
 /// More shards mean that a file is damaged.
 const SHARDS_MAX: u64 = 1_000_000;
 
-/// Part `k` of `n` of a batch that several machines share, counting from 1.
+/// Part `k` of `n` of a campaign that several hosts share, counting from 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Shard {
-    pub(super) part: u64,
-    pub(super) of: u64,
+    pub(crate) part: u64,
+    pub(crate) of: u64,
 }
 
 impl fmt::Display for Shard {
@@ -37,17 +37,22 @@ impl Shard {
         (1..=self.of).map(move |part| Self { part, ..self })
     }
 
-    pub(super) fn is_sound(self) -> bool {
+    /// Whether the job with this `index` is its own, if they are dealt in turn.
+    pub fn owns(self, index: u64) -> bool {
+        index % self.of + 1 == self.part
+    }
+
+    pub(crate) fn is_sound(self) -> bool {
         (1..=self.of).contains(&self.part) && self.of <= SHARDS_MAX
     }
 
     /// Its number of runs.
-    pub(super) fn runs(self, of_all: u64) -> u64 {
+    pub(crate) fn runs(self, of_all: u64) -> u64 {
         of_all / self.of + u64::from(of_all % self.of >= self.part)
     }
 
     /// The index in the whole batch of the shard's run number `job`.
-    pub(super) fn batch_index(self, job: u64) -> u64 {
+    pub(crate) fn batch_index(self, job: u64) -> u64 {
         job * self.of + self.part - 1
     }
 }
@@ -61,14 +66,4 @@ impl FromStr for Shard {
         let shard = Self { part: part.parse().map_err(|_| wrong())?, of: of.parse().map_err(|_| wrong())? };
         (1..=shard.of).contains(&shard.part).then_some(shard).ok_or_else(wrong)
     }
-}
-
-/// The seed for a commit: unpredictable, and the same for everyone.
-///
-/// # Errors
-/// If the text has fewer than 16 hexadecimal digits.
-pub fn seed_of_commit(hash: &str) -> Result<u64, String> {
-    let digits = hash.get(..16).filter(|_| hash.chars().all(|digit| digit.is_ascii_hexdigit()));
-    let seed = digits.and_then(|digits| u64::from_str_radix(digits, 16).ok());
-    seed.ok_or_else(|| format!("`{hash}` isn't a commit hash of at least 16 digits"))
 }
