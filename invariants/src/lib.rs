@@ -93,7 +93,7 @@ pub use image_service::{access, archive, config, economy, ledger, resize, rollba
 pub use opt_in::{leaders, linearizable, retries};
 pub use own::{all_laws, laws_of, with_laws};
 pub use reason::reason as reason_in_log;
-pub use verdict::{Finding, Outcome, UnknownVerdict, Verdict, Violation};
+pub use verdict::{Backlog, Finding, Outcome, UnknownVerdict, Verdict, Violation};
 pub use watch::{Watch, check};
 
 use sim::history::Event;

@@ -68,8 +68,19 @@ impl FromStr for Verdict {
     }
 }
 
+/// What waits in a backlog that wasn't cleared in time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Backlog {
+    /// Only requests without an answer.
+    Requests,
+    /// Acknowledged jobs that aren't done, and perhaps requests too.
+    Jobs,
+}
+
 /// A violation.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Violation {
     /// When it became certain, in nanoseconds of true time.
@@ -82,6 +93,9 @@ pub struct Violation {
     pub ids: Vec<Id>,
     /// Events that show it, one per line. If truncated, the last line says so.
     pub evidence: Vec<String>,
+    /// What waits, if it is about a backlog. Both kinds have one shape.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backlog: Option<Backlog>,
 }
 
 /// A law's result before it is graded by the faults that happened.
@@ -151,10 +165,16 @@ impl Violations {
             }
             None => {
                 let (shape, ids) = (shape.to_owned(), ids.into_iter().collect());
-                let violation = Violation { at_ns, message, shape, ids, evidence };
+                let violation = Violation { at_ns, message, shape, ids, evidence, backlog: None };
                 self.0.push(Gathered { violation, victims: 1, shown: 1 });
             }
         }
+    }
+
+    /// Notes what waits in the violation of `shape`.
+    pub(crate) fn set_backlog(&mut self, shape: &str, backlog: Backlog) {
+        let own = self.0.iter_mut().filter(|one| one.violation.shape == shape);
+        own.for_each(|one| one.violation.backlog = Some(backlog));
     }
 
     pub(crate) fn is_empty(&self) -> bool {

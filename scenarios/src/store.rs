@@ -167,7 +167,7 @@ impl RunSummary {
 }
 
 /// A violation with its law and fingerprint.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Broken {
     /// The law.
@@ -184,14 +184,17 @@ pub struct Broken {
     pub ids: Vec<Id>,
     /// Events that show it.
     pub evidence: Vec<String>,
+    /// What waits, if it is about a backlog. Runs of releases before 0.12.0 don't have it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backlog: Option<invariants::Backlog>,
 }
 
 impl Broken {
     /// `violation` of the law `invariant`.
     pub fn of(invariant: &str, violation: Violation) -> Self {
-        let Violation { at_ns, message, shape, ids, evidence } = violation;
+        let Violation { at_ns, message, shape, ids, evidence, backlog } = violation;
         let fingerprint = fingerprint(invariant, &shape);
-        Self { invariant: invariant.to_owned(), fingerprint, at_ns, message, shape, ids, evidence }
+        Self { invariant: invariant.to_owned(), fingerprint, at_ns, message, shape, ids, evidence, backlog }
     }
 }
 

@@ -9,7 +9,7 @@ use crate::names::{Names, Stamp};
 use crate::table::Table;
 use crate::tolerances::SERVED_WITHIN_NS;
 use crate::verdict::Violations;
-use crate::{Bound, Invariant, Keepers, Law, Outcome};
+use crate::{Backlog, Bound, Invariant, Keepers, Law, Outcome};
 use served::Served;
 use sim::description::{Work, Workload};
 use sim::duration_text;
@@ -98,6 +98,7 @@ impl Recovers {
         });
         let what = if self.programs { "the service isn't back" } else { "the backlog wasn't done" };
         let message = format!("{what} {bound} after {}: {why}", self.since);
+        let backlog = if undone > 0 { Backlog::Jobs } else { Backlog::Requests };
         let undone = self.undone.sorted().into_iter().map(|(id, event)| (*id, event.clone()));
         let submit = |(id, (attempt, stamp)): (&Id, &(u32, Stamp))| {
             (*id, stamp.event(Fact::Submit { id: *id, attempt: *attempt }))
@@ -122,10 +123,11 @@ impl Recovers {
             self.violations.add_all(at_ns, "not idle in time", None, message, lines);
             return;
         }
+        let shape = "not drained in time";
         for (id, event) in evidence {
-            let line = self.names.line(&event);
-            self.violations.add(at_ns, "not drained in time", Some(id), message.clone(), line);
+            self.violations.add(at_ns, shape, Some(id), message.clone(), self.names.line(&event));
         }
+        self.violations.set_backlog(shape, backlog);
     }
 
     /// Tracks whether any client is served after healing: if all gave up, no open work shows the failure.

@@ -299,11 +299,9 @@ mod tests {
         let of = |(law, shape, _): &(&str, &str, bool)| Broken {
             invariant: (*law).to_owned(),
             fingerprint: fingerprint(law, shape),
-            at_ns: 0,
             message: (*shape).to_owned(),
             shape: (*shape).to_owned(),
-            ids: Vec::new(),
-            evidence: Vec::new(),
+            ..Broken::default()
         };
         let judged = |(law, _, expected): &(&str, &str, bool)| {
             ((*law).to_owned(), if *expected { Judgement::Expected } else { Judgement::Unexpected })

@@ -5,7 +5,7 @@ use super::pace::Pace;
 use crate::runner::RunReport;
 use crate::sandbox::Sandbox;
 use crate::store::{Broken, plan_digest};
-use invariants::{Verdict, delivery, isolation, linearizable, order, processes, recovers, store};
+use invariants::{Backlog, Verdict, delivery, isolation, linearizable, order, processes, store};
 use sim::plan::Plan;
 use sim::stack::Stack;
 use sim::world::FreshChance;
@@ -33,7 +33,7 @@ pub(crate) struct Answer {
     /// `None` if any will do.
     fingerprint: Option<String>,
     verdict: Verdict,
-    waits: Option<String>,
+    backlog: Option<Backlog>,
     /// A loss that the product's manual allows is another failure than a bug.
     is_documented: bool,
     /// Whether it is wrong with any load and any faults, as wrong data or the crash of a server is.
@@ -58,7 +58,7 @@ impl Answer {
             law,
             fingerprint,
             verdict,
-            waits: waits(broken),
+            backlog: broken.backlog,
             is_documented: is_documented(broken),
             has_no_excuse: false,
         }
@@ -86,7 +86,7 @@ impl Answer {
     fn fits(&self, broken: &Broken) -> bool {
         broken.invariant == self.law
             && self.fingerprint.as_ref().is_none_or(|own| *own == broken.fingerprint)
-            && waits(broken) == self.waits
+            && self.backlog.is_none_or(|own| broken.backlog == Some(own))
             && is_documented(broken) == self.is_documented
     }
 
@@ -126,13 +126,6 @@ impl Answer {
 
 fn is_documented(broken: &Broken) -> bool {
     broken.shape.ends_with(delivery::AS_DOCUMENTED)
-}
-
-/// What a backlog consists of: `recovers` has one shape for jobs that are not done and for requests without an answer, and the
-/// first event of its evidence tells them apart.
-fn waits(broken: &Broken) -> Option<String> {
-    let event = broken.evidence.first().filter(|_| broken.invariant == recovers::LAW.name)?;
-    event.split_whitespace().nth(2).map(str::to_owned)
 }
 
 /// Tests many plans.
@@ -288,15 +281,15 @@ mod tests {
     use crate::store::fingerprint;
 
     fn of_delivery(shape: &str) -> Broken {
-        Broken {
-            invariant: delivery::LAW.name.to_owned(),
-            fingerprint: fingerprint(delivery::LAW.name, shape),
-            at_ns: 0,
-            message: String::new(),
-            shape: shape.to_owned(),
-            ids: Vec::new(),
-            evidence: Vec::new(),
-        }
+        Broken { invariant: delivery::LAW.name.to_owned(), shape: shape.to_owned(), ..Broken::default() }
+    }
+
+    #[test]
+    fn requests_that_wait_are_another_failure_than_jobs_that_are_not_done() {
+        let [jobs, requests] =
+            [Backlog::Jobs, Backlog::Requests].map(|own| Broken { backlog: Some(own), ..Broken::default() });
+        let answer = Answer::to(&jobs, Verdict::Violated);
+        assert!(answer.fits(&jobs) && !answer.fits(&requests));
     }
 
     #[test]
