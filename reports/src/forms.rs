@@ -10,6 +10,7 @@ pub mod junit;
 pub mod ledger;
 pub(crate) mod pcap;
 pub mod perfetto;
+pub(crate) mod scanning;
 mod spool;
 pub(crate) mod sweep_page;
 pub(crate) mod swept;

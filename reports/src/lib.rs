@@ -17,6 +17,8 @@ mod compose;
 mod entry;
 pub mod exit;
 #[cfg(not(live))]
+mod finding;
+#[cfg(not(live))]
 pub mod forms;
 #[cfg(not(live))]
 mod inspect;

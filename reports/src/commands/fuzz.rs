@@ -4,12 +4,15 @@
 mod around;
 mod causes;
 mod failures;
+mod files;
 mod lines;
 mod suite;
 
+pub(super) use files::Files;
 pub(crate) use suite::move_store;
 
 use super::set;
+use crate::batch::baseline::Baseline;
 use crate::batch::selection::{self, Selection};
 use crate::batch::{exercised, remote};
 use crate::cli::FuzzArgs;
@@ -33,7 +36,7 @@ use scenarios::store::Store;
 use serde_json::{Value, json};
 use sim::text::{counted, harmless};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
@@ -51,11 +54,12 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     let suites =
         (!arguments.program.is_empty()).then(|| suite::Suites::build(program, arguments)).transpose()?;
     if let Some(suites) = suites.as_ref().filter(|suites| suites.has_verdicts()) {
+        files::refuse_for_tests(&arguments.campaign)?;
         return suites.fuzz();
     }
     let selection = select(program, arguments, suites.as_ref())?;
     let shrink_for = causes::time(arguments)?;
-    let started = started(arguments, &selection)?;
+    let mut started = started(arguments, &selection)?;
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;
     show_software(program, &batch, arguments.sweep)?;
     if let Some(url) = &arguments.publish {
@@ -69,7 +73,7 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     started.keep(&program.store(), &name);
     let stop = interrupt::flag("the results so far follow")?;
     let is_compose = matches!(&crate::compose::with_declared(&arguments.scenarios)[..], [word] if crate::compose::is_file(word));
-    let lines = Lines::new(program, arguments, is_compose);
+    let lines = Lines::new(program, arguments, started.baseline.as_ref(), is_compose);
     let ended = if arguments.sweep {
         if !program.common.quiet {
             eprintln!("the sweep's base seed is {}; another `--base` gives other runs", batch.base);
@@ -81,6 +85,9 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     };
     lines.progress.finish();
     let (summary, sweeps) = ended?;
+    if arguments.campaign.adopt.is_some() {
+        started.baseline = Some(Baseline::of(&summary));
+    }
     let left = if arguments.sweep {
         sweeps.iter().map(Swept::untried).sum()
     } else {
@@ -89,15 +96,16 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     let how = Finish {
         stores: &[program.store()],
         name: Some(&name),
-        junit: arguments.junit.as_deref(),
+        files: Files::of(&arguments.campaign),
         started: &started,
         left,
         all_marks: arguments.require_coverage,
-        is_strict: arguments.strict,
+        is_strict: arguments.campaign.strict,
         sweeps: &sweeps,
     };
     let finished = finish(program, &summary, &how)?;
-    causes::trace(program, &summary.failures, shrink_for)?;
+    let is_new = |one: &&fuzz::Failure| started.baseline.as_ref().is_none_or(|baseline| !baseline.has(one));
+    causes::trace(program, &Vec::from_iter(summary.failures.iter().filter(is_new).cloned()), shrink_for)?;
     suites.iter().try_for_each(|suites| suites.explain(&summary))?;
     if let Some(url) = &arguments.publish {
         let files = remote::publish(&program.common.store, url)?;
@@ -178,6 +186,7 @@ fn started(arguments: &FuzzArgs, selection: &Selection) -> Result<Started> {
         arguments: std::env::args().skip(1).collect(),
         program: suite::portable(&arguments.program),
         system: arguments.compose.line(),
+        baseline: arguments.campaign.baseline.as_deref().map(Baseline::read).transpose()?,
     })
 }
 
@@ -202,10 +211,10 @@ fn batch(
         regressions,
         base: seed_of_commit.unwrap_or(arguments.base),
         seeds: arguments.seeds,
-        shard: arguments.shard,
+        shard: arguments.campaign.shard.unwrap_or_default(),
         overrides: arguments.overrides(),
-        jobs: program.jobs(arguments.jobs),
-        time_limit: arguments.time_limit.map(Duration::from_nanos),
+        jobs: program.jobs(arguments.campaign.jobs),
+        time_limit: arguments.campaign.time_limit.map(Duration::from_nanos),
         budget: program.budget(),
         twice: arguments.check_determinism,
         store: Some(program.store()),
@@ -220,7 +229,7 @@ pub(super) struct Finish<'a> {
     pub(super) stores: &'a [Store],
     /// The batch's name, if the stores may have others.
     pub(super) name: Option<&'a str>,
-    pub(super) junit: Option<&'a Path>,
+    pub(super) files: Files<'a>,
     pub(super) started: &'a Started,
     /// Number of runs left out.
     pub(super) left: u64,
@@ -243,13 +252,9 @@ pub(super) struct Finished {
 /// Prints the results. Failures come last, because that is where readers of a log start. Pages take long, so they follow all else.
 pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> Result<Finished> {
     let failures = summary.failures.iter().enumerate();
-    let mut failures =
+    let failures =
         Vec::from_iter(failures.map(|(index, one)| failure(program, one, how.started, index < PAGES_MOST)));
-    // The sources are at hand only where the batch has run.
-    if how.name.is_some() && !summary.interrupted {
-        crate::compose::add_lines_of_flows(program, &summary.failures, &mut failures);
-    }
-    let mut report = batch::Batch::new(summary, failures, how.junit, how.started, program.call());
+    let mut report = batch::Batch::new(summary, failures, how.files.junit, how.started, program.call());
     let mut added = Ok(());
     let mut add = |run: &Run, result: &RunResult, is_missed: bool| {
         if added.is_ok() {
@@ -272,24 +277,22 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
     };
     results.untried.retain(|run| !summary.unwritten.iter().any(|(ran, _)| ran == run));
     let added = added.and_then(|()| report.add_untried(&results.untried));
-    let written = added.and_then(|()| report.write_junit());
+    let mut errors = how.files.write(&mut report, added, how);
+    // That takes another run, so the files come first. The sources are at hand only where the batch has run.
+    if how.name.is_some() && !summary.interrupted {
+        crate::compose::add_lines_of_flows(program, &summary.failures, &mut report.failures);
+    }
     if program.json() {
         println!("{}", finished(program, summary, how, &report, &results));
     } else {
         show(program, summary, how, &report, &results);
     }
-    let mut summarized = Ok(());
     if std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
         // To stderr, apart from JSON lines. GitHub reads both streams.
         eprint!("{}", report.annotations());
-        summarized = github::summarize(&report.markdown());
+        errors.extend(github::summarize(&report.markdown()).err());
     }
-    if let Err(error) = &summarized {
-        eprintln!("error: {error:#}");
-    }
-    if let Err(error) = &written {
-        eprintln!("error: `{}` cannot be written: {error}", how.junit.unwrap_or(Path::new("")).display());
-    }
+    errors.iter().for_each(|error| eprintln!("error: {error:#}"));
     write_sweep_page(program, &report, how);
     failures::write_pages(program, &report.failures, !summary.timed_out);
     let is_idle =
@@ -302,7 +305,7 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
         swept.counted_until_ns.is_some() || swept.strikes.iter().any(is_gap)
     };
     let is_idle = is_idle || how.sweeps.iter().any(has_gaps);
-    let unwritten = written.is_err() || summarized.is_err();
+    let unwritten = !errors.is_empty();
     Ok(Finished { is_weak: is_idle || how.left > 0 || summary.timed_out || summary.undecided > 0, unwritten })
 }
 
@@ -339,10 +342,14 @@ fn finished(
     });
     let distinct: Vec<Value> = distinct.collect();
     let failures = summary.failures.iter().zip(&report.failures).map(|(one, shown)| {
-        json!({"scenario": one.first.scenario, "variant": one.first.variant, "seed": one.first.seed,
+        let mut failure = json!({"scenario": one.first.scenario, "variant": one.first.variant, "seed": one.first.seed,
             "seed-text": one.first.seed.to_string(), "runs": one.runs, "laws": shown.laws, "message": shown.message,
             "reproduce": shown.reproduce, "plan": one.plan, "page": shown.page,
-            "outage": shown.outage.map(crate::forms::json::outage)})
+            "outage": shown.outage.map(crate::forms::json::outage)});
+        if how.started.baseline.is_some() {
+            failure["is-new"] = json!(!shown.is_known);
+        }
+        failure
     });
     let failures: Vec<Value> = failures.collect();
     let mut line = json!({"v": 1, "type": "fuzz-finished", "runs": summary.runs, "held": summary.held,
@@ -514,13 +521,16 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
     let unreadable = !how.started.unreadable.is_empty();
     let is_doubted = summary.undecided > 0 && summary.marks.contains_key(scenarios::statics::MARK);
     let capped: u64 = how.sweeps.iter().map(Swept::capped).sum();
+    let is_known = how.started.baseline.as_ref().is_some_and(|baseline| baseline.has_violations(summary));
+    // A known failure without any added fault still keeps a sweep from trying anything.
+    let is_unswept = how.sweeps.iter().any(|swept| swept.state == sweep::State::FailsAlone);
     if summary.interrupted {
         Exit::Interrupted
     } else if summary.not_deterministic > 0 {
         Exit::NotDeterministic
     } else if summary.bugs > 0 {
         Exit::Bug
-    } else if summary.violated > 0
+    } else if summary.violated > 0 && !is_known
         || summary.cut_off > summary.errors
         || !summary.missing.is_empty()
         || blind
@@ -531,6 +541,7 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
         Exit::Usage
     } else if summary.without_fault == summary.runs
         || is_doubted
+        || is_unswept
         || !summary.lost_shards.is_empty()
         || summary.nothing_served > 0
         || summary.errors > capped

@@ -27,10 +27,6 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
         [&arguments.json, &arguments.markdown, &arguments.html].iter().all(|path| path.is_none()),
         "`--json`, `--markdown` and `--html` are for the shards of a survey, and these stores have none"
     );
-    ensure!(
-        arguments.sarif.is_none() && arguments.code_quality.is_none(),
-        "`--sarif` and `--code-quality` are for the shards of a survey, and these stores have none"
-    );
     let sweep = arguments.batch.as_deref().unwrap_or_default();
     let has_sweep = sweep::is_kept(&stores, sweep);
     let (merged, sweeps) = match shards(&stores, arguments.batch.as_deref(), arguments.partial) {
@@ -55,12 +51,14 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
             eprintln!("note: shard {shard} has {there} of {}", counted(*runs, "run"));
         }
     }
-    let (name, junit) = (arguments.batch.as_deref(), arguments.junit.as_deref());
+    let name = arguments.batch.as_deref();
+    let [junit, sarif, code_quality] =
+        [&arguments.junit, &arguments.sarif, &arguments.code_quality].map(Option::as_deref);
     let started = Started::find(&stores, name);
     let how = fuzz::Finish {
         stores: &stores,
         name,
-        junit,
+        files: fuzz::Files { junit, sarif, code_quality, adopt: None },
         started: &started,
         left: merged.missing,
         all_marks: arguments.require_coverage,

@@ -26,7 +26,7 @@ pub(super) use repeat::again;
 
 pub(super) use change::members::begin_with;
 
-use crate::cli::ComposeArgs;
+use crate::cli::{CampaignArgs, ComposeArgs};
 use crate::exit::Exit;
 use crate::program::Program;
 use crate::survive::{Survey, forms, kept, text};
@@ -41,7 +41,6 @@ use invariants::outcomes::Severity;
 use opened::{of_start, open};
 use render::terminal::Paint;
 use repeat::call;
-use scenarios::fuzz::Shard;
 use scenarios::sandbox::Cut;
 use sim::text::{counted, quoted};
 use std::path::{Path, PathBuf};
@@ -70,7 +69,7 @@ pub struct SurviveArgs {
     #[arg(long, value_name = "WORDS")]
     pub only: Vec<String>,
     /// Check the fix of a finding, which prints this flag: ask about its cause, at the steps that the code has now
-    #[arg(long, value_name = "CAUSE")]
+    #[arg(long, value_name = "CAUSE", conflicts_with = "adopt")]
     pub check: Vec<String>,
     /// Don't make the second run that finds the lines of code of the findings
     #[arg(long)]
@@ -78,23 +77,11 @@ pub struct SurviveArgs {
     /// Also ask the questions that seldom show what others don't
     #[arg(long)]
     pub all: bool,
-    /// End after this time; the likeliest questions come first, and the same command continues
-    #[arg(long, value_name = "DURATION", value_parser = crate::cli::duration)]
-    pub time_limit: Option<u64>,
-    /// Start no further run after the first failure
-    #[arg(long, conflicts_with = "adopt")]
-    pub fail_fast: bool,
     /// The mildest severity that fails the survey: high, medium or low [default: medium]
     #[arg(long, value_name = "SEVERITY", value_parser = crate::survive::severity)]
     pub fail_on: Option<Severity>,
-    /// Record today's findings as known: write this file for `--baseline`, and don't fail for them
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["baseline", "check", "shard", "list"])]
-    pub adopt: Option<PathBuf>,
-    /// Fail if a question has no answer, is undecided or isn't judged
-    #[arg(long)]
-    pub strict: bool,
     /// List the questions, and ask none; with `-v`, also their IDs
-    #[arg(long)]
+    #[arg(long, conflicts_with = "adopt")]
     pub list: bool,
     /// How many confirmed writes may be lost (recovery point) [default: the scenario's, or 0]
     #[arg(long, value_name = "WRITES")]
@@ -105,36 +92,21 @@ pub struct SurviveArgs {
     /// How long any outage may last [default: an outage counts only if a cache or replica fails]
     #[arg(long, value_name = "DURATION", value_parser = crate::cli::duration)]
     pub errors_for: Option<u64>,
-    /// Fail only for what got worse since this file was written by `--adopt` or `--json`
-    #[arg(long, value_name = "FILE")]
-    pub baseline: Option<PathBuf>,
     /// Write the findings and answers as JSON lines
     #[arg(long, value_name = "FILE")]
     pub json: Option<PathBuf>,
     /// Write a table for a pull request
     #[arg(long, value_name = "FILE")]
     pub markdown: Option<PathBuf>,
-    /// Write a JUnit file with a case for each question
-    #[arg(long, value_name = "FILE")]
-    pub junit: Option<PathBuf>,
     /// Write an HTML page
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
-    /// Write the findings as SARIF, for code scanning
-    #[arg(long, value_name = "FILE")]
-    pub sarif: Option<PathBuf>,
-    /// Write the findings as a Code Quality report, for GitLab
-    #[arg(long, value_name = "FILE")]
-    pub code_quality: Option<PathBuf>,
     /// Judge by the rules in this file; if it doesn't exist, write what is learned there
     #[arg(long, value_name = "FILE")]
     pub rules: Option<PathBuf>,
     /// Charge the CPU time in this profile, which is measured if it doesn't exist; `none`: computing is free [default: measured]
     #[arg(long, value_name = "FILE")]
     pub costs: Option<String>,
-    /// Ask part K of N of the questions; `merge` joins the stores of all parts
-    #[arg(long, value_name = "K/N")]
-    pub shard: Option<Shard>,
     /// When workloads of manifests get stand-ins.
     #[arg(skip)]
     pub stand_ins: import::StandIns,
@@ -147,12 +119,12 @@ pub struct SurviveArgs {
     /// Change a setting of the system
     #[arg(long, value_name = "KEY=VALUE", value_parser = crate::cli::setting)]
     pub set: Vec<(String, String)>,
-    /// Runs at once [default: the number of cores]
-    #[arg(long)]
-    pub jobs: Option<usize>,
     /// Take nothing from earlier calls, and don't continue an interrupted survey
     #[arg(long)]
     pub fresh: bool,
+    /// The flags of all searches.
+    #[command(flatten)]
+    pub campaign: CampaignArgs,
     /// Flags for compose files.
     #[command(flatten)]
     pub compose: ComposeArgs,
@@ -182,7 +154,7 @@ pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit
     let only =
         story.filter(|_| given.is_empty() && !arguments.all).map(|story| vec![story.question.to_owned()]);
     let arguments = &SurviveArgs { only: only.unwrap_or(given), ..arguments.found(program)? };
-    let before = arguments.baseline.as_deref().map(read_baseline).transpose()?;
+    let before = arguments.campaign.baseline.as_deref().map(read_baseline).transpose()?;
     if let Some(from) = &arguments.from {
         if change::members::is_for(program, arguments) {
             return change::members::rehearse(program, arguments, from, before);
@@ -312,7 +284,7 @@ fn ask_rest(
         "no question has these words; `--list --all` shows those that are known. {}",
         choice::families_hint()
     );
-    let asked = share(&all, arguments.shard.unwrap_or_default());
+    let asked = share(&all, arguments.campaign.shard.unwrap_or_default());
     start.warnings.iter().filter(is_new).for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("asking {} …", counted(asked.len(), "question")));
     let journal =
@@ -352,7 +324,7 @@ fn run(
     fixes::locate(program, arguments, &system, described.file.as_deref(), &mut answers);
     rehearsed.amend(program, arguments, &system, &described, &asked, &mut answers)?;
     let questions = usize::from(start.answer().is_some()) + asked.len();
-    let adopted = arguments.adopt.as_ref().map(|_| answers.clone());
+    let adopted = arguments.campaign.adopt.as_ref().map(|_| answers.clone());
     let about = About {
         before: before.map(|before| survive::released::translated(before, &all)).or(adopted),
         fail_on: arguments.fail_on,
@@ -365,7 +337,7 @@ fn run(
     let survey = Survey::of(&system.plan, &start, &answers, questions, &about, call(program));
     // A full disk takes nothing from what is printed.
     let mut unwritten = show(program, &files_of(arguments), &survey);
-    if let Some(path) = arguments.adopt.as_ref().filter(|_| unwritten.is_empty()) {
+    if let Some(path) = arguments.campaign.adopt.as_ref().filter(|_| unwritten.is_empty()) {
         let path = path.display().to_string();
         say(
             program,
@@ -376,7 +348,7 @@ fn run(
             ),
         );
     }
-    if let Some(shard) = arguments.shard {
+    if let Some(shard) = arguments.campaign.shard {
         let part = Part::new(shard, &all, system.plan.clone(), start.clone(), answers.clone(), about.clone());
         unwritten.extend(part.keep(&system.store).err());
     }
@@ -392,7 +364,7 @@ fn run(
         return Ok(Exit::Interrupted);
     }
     // Other shards may have tested something.
-    let exit = judge(&survey, arguments.shard.is_none(), arguments.strict);
+    let exit = judge(&survey, arguments.campaign.shard.is_none(), arguments.campaign.strict);
     let exit = fixes::checked(exit, arguments, &asked, &answers);
     let unmatched = unmatched.iter().map(|why| anyhow!("{why}: correct it, or remove it"));
     Ok(despite(exit, unmatched.chain(got.error).chain(unwritten)))

@@ -1,6 +1,8 @@
 //! Reports a batch to people and CI: failures by scenario, JUnit XML with a case per run, GitHub annotations and summary.
 #![expect(clippy::disallowed_methods, reason = "reports are written to the machine's disk")]
 
+mod findings;
+
 use crate::forms::github;
 use crate::forms::junit::{lost_shard, lost_words};
 use crate::forms::spool::{Spool, Text};
@@ -35,6 +37,10 @@ pub(crate) struct Failure {
     pub(crate) file: Option<String>,
     /// The broken laws, the root first. Empty if the runs didn't end normally, or served nobody.
     pub(crate) laws: Vec<String>,
+    /// That of the root's violation.
+    pub(crate) fingerprint: Option<String>,
+    /// Whether the baseline has all its violations.
+    pub(crate) is_known: bool,
     /// The root's violation, or why the runs didn't end normally.
     pub(crate) message: String,
     /// The hops of the message that shows it, and the cure.
@@ -161,6 +167,11 @@ impl<'a> Batch<'a> {
                     lines.collect::<Vec<_>>().join("\n")
                 };
                 match (broken.is_empty(), expected.is_empty()) {
+                    (false, _)
+                        if self.started.baseline.as_ref().is_some_and(|own| own.has_run(run, result)) =>
+                    {
+                        Outcome::Skipped(format!("as in the baseline: {}", lines(&broken)))
+                    }
                     (false, _) => Outcome::Failure(again(&lines(&broken))),
                     (true, false) => Outcome::Skipped(format!("known failure: {}", lines(&expected))),
                     (true, true) => match (summary.shows_nothing(), summary.undecided().next()) {
@@ -294,7 +305,11 @@ impl<'a> Batch<'a> {
             lines.push(format!("     Reproduce with: {}", self.started.command(&self.call, run, None)));
         }
         for one in &self.failures {
-            let word = if one.is_error { "ERROR" } else { "FAIL" };
+            let word = match one {
+                Failure { is_error: true, .. } => "ERROR",
+                Failure { is_known: true, .. } => "KNOWN",
+                _ => "FAIL",
+            };
             lines.push(format!("{word} {}: {}", one.target, one.headline(&self.seeds(one))));
             let message = one.message.lines().skip(usize::from(one.laws.is_empty()));
             lines.extend(message.map(|line| format!("     {}", brief(line))));
@@ -357,7 +372,12 @@ impl<'a> Batch<'a> {
         let of_runs = self.failures.iter().map(|one| {
             let title = format!("{}: {}", one.target, one.headline(&counted(one.runs, "seed")));
             let message = format!("{}\nReproduce with: {}", one.message, one.reproduce);
-            github::annotation("error", one.file.as_deref(), &title, &message)
+            github::annotation(
+                if one.is_known { "warning" } else { "error" },
+                one.file.as_deref(),
+                &title,
+                &message,
+            )
         });
         let others = self.other_failures();
         let others = others.iter().map(|(title, message)| github::annotation("error", None, title, message));
@@ -369,12 +389,19 @@ impl<'a> Batch<'a> {
         all.concat()
     }
 
-    /// The number of runs by result, and of files that can't be read.
+    /// The number of runs by result, of files that can't be read, and of failures that the baseline lacks.
     pub(crate) fn outcome(&self) -> String {
-        match self.started.unreadable.len() {
-            0 => outcome(self.summary),
-            count => format!("{}; {} can't be read", outcome(self.summary), counted(count, "regression")),
+        let mut text = outcome(self.summary);
+        if !self.started.unreadable.is_empty() {
+            let _ = write!(text, "; {} can't be read", counted(self.started.unreadable.len(), "regression"));
         }
+        if self.started.baseline.is_some() {
+            let _ = match self.failures.iter().filter(|one| !one.is_known && !one.is_error).count() {
+                0 => write!(text, "; nothing is worse than the baseline"),
+                new => write!(text, "; the baseline lacks {}", counted(new, "failure")),
+            };
+        }
+        text
     }
 
     /// The summary in Markdown.

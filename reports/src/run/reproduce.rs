@@ -73,6 +73,9 @@ pub(crate) struct Started {
     pub(crate) program: Vec<String>,
     /// The flags of its compose files, each after a space.
     pub(crate) system: String,
+    /// Its known failures.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) baseline: Option<crate::batch::baseline::Baseline>,
 }
 
 impl Started {

@@ -1,57 +1,24 @@
-//! The findings of a survey on the lines of a pull request: SARIF 2.1.0, and GitLab's Code Quality report.
+//! The findings of a survey, with their lines of code.
 
 use super::{Survey, reach, story, words};
-use invariants::outcomes::Severity;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use serde_json::{Value, json};
+use crate::finding::{self, Findings, Harm, Note, Place, Rule, in_repository};
 use sim::history::Digest;
 use sim::text::counted;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use survive::answer::Outcome;
 use survive::cause::Cause;
 use survive::finding::Finding;
 use survive::start::Start;
 use survive::story::{Location, Step, Story};
 
-const IN_URI: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'.').remove(b'-').remove(b'_');
+const HELP: &str =
+    "After a fix, run the command that follows \"Check fix\": it exits with 0 once the cause is gone.";
 
-/// GitHub shows this beside each alert.
-const HELP: &str = "hogwash found this in a simulation of your system. The message says what happened. \
-    After a fix, run the command that follows \"Check fix\": it exits with 0 once the cause is gone.";
-
-/// The root of the repository that has the current folder, or else that folder.
-fn repository() -> Option<PathBuf> {
-    let here = Path::new(".").canonicalize().ok()?;
-    Some(here.ancestors().find(|folder| folder.join(".git").exists()).unwrap_or(&here).to_owned())
-}
-
-fn in_repository(path: &Path) -> Option<String> {
-    let path = path.canonicalize().or_else(|_| std::path::absolute(path)).ok()?;
-    Some(path.strip_prefix(repository()?).ok()?.to_string_lossy().replace('\\', "/"))
-}
-
-fn file_of_system(survey: &Survey<'_>) -> String {
-    survey.file.and_then(in_repository).unwrap_or_else(|| survey.plan.scenario.clone())
-}
-
-fn file_of(location: &Location) -> Option<String> {
-    location.is_on_host.then(|| in_repository(Path::new(&location.file)))?
-}
-
-/// The file of a finding, and its line. One that has none is put on the file of the system.
-fn place<'a>(survey: &Survey<'_>, finding: &'a Finding<'_>) -> (String, Option<&'a Location>) {
-    let own = finding
-        .story
-        .as_ref()
-        .and_then(Story::location)
-        .and_then(|location| Some((file_of(location)?, Some(location))));
-    own.unwrap_or_else(|| (file_of_system(survey), None))
-}
-
-/// It stays the same if lines move.
-fn fingerprint(survey: &Survey<'_>, finding: &Finding<'_>) -> String {
-    Digest::of(format!("{} {}", survey.plan.scenario, finding.cause.key()).as_bytes()).to_string()
+/// `None` unless it is in the repository.
+fn place(Location { file, is_on_host, line, function, code }: &Location) -> Option<Place> {
+    let file = in_repository(Path::new(file)).filter(|_| *is_on_host)?;
+    Some(Place { file, line: Some(*line), function: function.clone(), code: code.clone() })
 }
 
 fn rule(finding: &Finding<'_>) -> String {
@@ -91,7 +58,7 @@ fn is_decided_rollout(survey: &Survey<'_>) -> bool {
         && survey.answers.iter().all(|answer| answer.id != catalogue::Kind::Unfinished.id(&[]))
 }
 
-/// Why the survey may lack findings. Platforms take a finding that is absent for fixed.
+/// Why the survey may lack findings.
 fn incompleteness(survey: &Survey<'_>) -> Option<String> {
     let decided = survey.answers.iter().filter(|answer| answer.outcome != Outcome::Undecided).count();
     let why = if let Some(shard) = survey.lost.first() {
@@ -116,13 +83,6 @@ fn incompleteness(survey: &Survey<'_>) -> Option<String> {
     Some(format!("The survey is incomplete: {why}. A finding that is absent here may not be fixed."))
 }
 
-fn invocation(survey: &Survey<'_>) -> Value {
-    let (error, caveats) = (incompleteness(survey), survey.caveats());
-    let all = error.iter().map(|text| ("error", text)).chain(caveats.iter().map(|text| ("note", text)));
-    let all = Vec::from_iter(all.map(|(level, text)| json!({"level": level, "message": message(text)})));
-    json!({"executionSuccessful": error.is_none(), "toolExecutionNotifications": all})
-}
-
 /// All of `finding` below its headline.
 fn details(survey: &Survey<'_>, finding: &Finding<'_>) -> Vec<String> {
     finding.story.as_ref().map_or_else(
@@ -140,147 +100,54 @@ fn details(survey: &Survey<'_>, finding: &Finding<'_>) -> Vec<String> {
     )
 }
 
-/// A message of SARIF, in which brackets would make a link and braces a placeholder.
-fn message(text: &str) -> Value {
-    let text = sim::text::harmless(text).replace('\\', r"\\").replace('[', r"\[").replace(']', r"\]");
-    json!({"text": text.replace('{', "{{").replace('}', "}}")})
-}
-
-#[expect(clippy::disallowed_methods, reason = "the repository is on the host")]
-fn location(file: &str, line: Option<&Location>) -> Value {
-    let uri = utf8_percent_encode(file, IN_URI).to_string();
-    // GitHub requires all four bounds. SARIF counts columns in UTF-16.
-    let number = line.map_or(1, |line| line.line).max(1);
-    let bytes = repository().and_then(|root| std::fs::read(root.join(file)).ok()).unwrap_or_default();
-    let text = String::from_utf8_lossy(&bytes);
-    let width = (1..)
-        .zip(text.lines())
-        .find(|(own, _)| *own == number)
-        .map_or(0, |(_, text)| text.encode_utf16().count());
-    let region = json!({"startLine": number, "startColumn": 1, "endLine": number, "endColumn": width + 1});
-    let mut place = json!({"physicalLocation": {"artifactLocation": {"uri": uri, "uriBaseId": "%SRCROOT%"}, "region": region}});
-    if let Some(Location { function, code, .. }) = line {
-        if !code.is_empty() {
-            place["physicalLocation"]["region"]["snippet"] = json!({"text": code});
-        }
-        if !function.is_empty() {
-            place["logicalLocations"] = json!([{"name": function, "kind": "function"}]);
-        }
-    }
-    place
-}
-
-/// The steps of `story` that have a line in the repository.
-fn flow(story: &Story) -> Vec<Value> {
-    let step = |step: &Step| {
-        let line = step.location.as_ref().or(step.via.first())?;
-        let mut place = location(&file_of(line)?, Some(line));
-        place["message"] = message(&format!("{}: {}", step.actor, step.text));
-        Some(json!({"location": place}))
-    };
-    story.steps.iter().filter_map(step).collect()
-}
-
-/// For each function of the repository with changed lines that haven't run: its file, its line, a sentence, and a fingerprint.
-fn unreached(survey: &Survey<'_>) -> Vec<(String, Location, String, String)> {
+/// A note for each function of the repository with changed lines that haven't run.
+fn unreached(survey: &Survey<'_>) -> Vec<Note> {
     let mut counts = BTreeMap::<String, usize>::new();
-    let placed = |(line, text): (Location, String)| {
-        let file = file_of(&line)?;
-        let name = format!("{} {file} {}", reach::RULE.0, line.function);
+    let note = |(line, text): (Location, String)| {
+        let (place, rule) = (place(&line)?, Rule { id: reach::RULE.0.to_owned(), meaning: reach::RULE.1 });
+        let name = format!("{} {} {}", rule.id, place.file, place.function);
         let count = counts.entry(name.clone()).and_modify(|count| *count += 1).or_default();
-        Some((file, line, text, Digest::of(format!("{name} {count}").as_bytes()).to_string()))
+        Some(Note {
+            rule,
+            place,
+            text,
+            fingerprint: Digest::of(format!("{name} {count}").as_bytes()).to_string(),
+        })
     };
-    survey.reach().into_iter().flat_map(reach::annotations).filter_map(placed).collect()
+    survey.reach().into_iter().flat_map(reach::annotations).filter_map(note).collect()
 }
 
-pub(crate) fn sarif(survey: &Survey<'_>) -> String {
-    let findings = survey.findings();
-    let result = |finding: &Finding<'_>| {
-        let (file, line) = place(survey, finding);
-        let fingerprint = fingerprint(survey, finding);
-        let mut result = json!({
-            "ruleId": rule(finding),
-            "level": if survey.is_failed_by(finding) { "error" } else { "warning" },
-            "message": message(&format!("{}.\n{}", words::headline(finding), details(survey, finding).join("\n"))),
-            "locations": [location(&file, line)],
-            "properties": {"severity": finding.severity},
-            // GitHub reads only the second. Its own hash of the line would join findings on the file of the system.
-            "partialFingerprints": {"hogwashCause/v1": fingerprint, "primaryLocationLineHash": fingerprint},
-        });
-        if let Some(steps) = finding.story.as_ref().map(flow).filter(|steps| !steps.is_empty()) {
-            result["codeFlows"] = json!([{"threadFlows": [{"locations": steps}]}]);
+pub(crate) fn findings(survey: &Survey<'_>) -> Findings {
+    let subject = &survey.plan.scenario;
+    let file = survey.file.and_then(in_repository).unwrap_or_else(|| subject.clone());
+    let step = |step: &Step| {
+        Some((place(step.location.as_ref().or(step.via.first())?)?, format!("{}: {}", step.actor, step.text)))
+    };
+    let of = |finding: &Finding<'_>| {
+        let story = finding.story.as_ref();
+        finding::Finding {
+            subject: subject.clone(),
+            harm: Harm {
+                rule: Rule { id: rule(finding), meaning: meaning(&finding.cause) },
+                key: finding.cause.key(),
+                headline: words::headline(finding),
+                gist: story.map(|story| format!("{}. Usual fix: {}", story.wrong.join("; "), story.fix)),
+            },
+            severity: finding.severity,
+            evidence: details(survey, finding),
+            run: survey.command(finding.answers[0]),
+            place: story.and_then(Story::location).and_then(place).unwrap_or_else(|| Place::of(file.clone())),
+            steps: story.iter().flat_map(|story| &story.steps).filter_map(step).collect(),
+            fails: survey.is_failed_by(finding),
         }
-        result
     };
-    let notes = Vec::from_iter(unreached(survey).iter().map(|(file, line, text, fingerprint)| {
-        json!({
-            "ruleId": reach::RULE.0,
-            "level": "note",
-            "message": message(text),
-            "locations": [location(file, Some(line))],
-            "partialFingerprints": {"primaryLocationLineHash": fingerprint},
-        })
-    }));
-    let mut rules =
-        BTreeMap::from_iter(findings.iter().map(|finding| (rule(finding), meaning(&finding.cause))));
-    rules.extend(notes.first().map(|_| (reach::RULE.0.to_owned(), reach::RULE.1)));
-    let rules = rules.iter().map(|(id, meaning)| {
-        json!({
-            "id": id,
-            "shortDescription": message(&id.replace(['/', '-'], " ")),
-            "fullDescription": message(meaning),
-            "help": message(&format!("{meaning} {HELP}")),
-            "properties": {"tags": ["reliability"]},
-        })
-    });
-    let driver =
-        json!({"name": "hogwash", "version": env!("CARGO_PKG_VERSION"), "rules": Vec::from_iter(rules)});
-    let results = Vec::from_iter(findings.iter().map(result).chain(notes));
-    let run = json!({"tool": {"driver": driver}, "invocations": [invocation(survey)], "results": results});
-    format!(
-        "{:#}\n",
-        json!({"$schema": "https://json.schemastore.org/sarif-2.1.0.json", "version": "2.1.0", "runs": [run]})
-    )
-}
-
-pub(crate) fn code_quality(survey: &Survey<'_>) -> String {
-    let issue = |finding: &Finding<'_>| {
-        let (path, line) = place(survey, finding);
-        let severity = match finding.severity {
-            _ if !survey.is_failed_by(finding) => "minor",
-            Severity::High => "critical",
-            _ => "major",
-        };
-        let told = finding
-            .story
-            .as_ref()
-            .map(|story| format!(": {}. Usual fix: {}", story.wrong.join("; "), story.fix));
-        json!({
-            "description": words::headline(finding) + &told.unwrap_or_default(),
-            "content": {"body": render::markdown::block(&details(survey, finding).join("\n"))},
-            "check_name": format!("hogwash/{}", rule(finding)),
-            "fingerprint": fingerprint(survey, finding),
-            "severity": severity,
-            "location": {"path": path, "lines": {"begin": line.map_or(1, |line| line.line)}},
-        })
-    };
-    let incomplete = incompleteness(survey).map(|description| {
-        json!({
-            "description": description,
-            "check_name": "hogwash/incomplete",
-            "fingerprint": Digest::of(format!("{} {description}", survey.plan.scenario).as_bytes()).to_string(),
-            "severity": "info",
-            "location": {"path": file_of_system(survey), "lines": {"begin": 1}},
-        })
-    });
-    let notes = unreached(survey).into_iter().map(|(path, line, text, fingerprint)| {
-        json!({
-            "description": sim::text::harmless(&text),
-            "check_name": format!("hogwash/{}", reach::RULE.0),
-            "fingerprint": fingerprint,
-            "severity": "info",
-            "location": {"path": path, "lines": {"begin": line.line}},
-        })
-    });
-    format!("{:#}\n", Value::from_iter(survey.findings().iter().map(issue).chain(notes).chain(incomplete)))
+    Findings {
+        all: survey.findings().iter().map(of).collect(),
+        subject: subject.clone(),
+        file,
+        notes: unreached(survey),
+        incompleteness: incompleteness(survey),
+        caveats: survey.caveats(),
+        help: HELP,
+    }
 }

@@ -46,6 +46,11 @@ impl Folder {
         std::fs::read_to_string(self.0.path().join(file)).unwrap()
     }
 
+    /// The run in `out/x.sarif`.
+    fn sarif(&self) -> serde_json::Value {
+        serde_json::from_str::<serde_json::Value>(&self.read("out/x.sarif")).unwrap()["runs"][0].clone()
+    }
+
     /// The names of the cases in `junit.xml` that have this `element`.
     fn cases(&self, element: &str) -> Vec<String> {
         let text = self.read("junit.xml");
@@ -113,4 +118,36 @@ fn a_survey_stops_at_its_first_failure_unless_the_baseline_has_that() {
     assert!(!text.contains("continuing after"), "{text}");
     let text = folder.expect(&format!("{survive} --fail-fast --baseline all.jsonl"), 0);
     assert!(!text.contains("without an answer"), "{text}");
+}
+
+#[test]
+fn a_batch_and_its_merge_fail_only_for_what_the_baseline_lacks() {
+    needs_programs!();
+    let (folder, files) = (Folder::new(), "--junit junit.xml --sarif out/x.sarif");
+    let fuzz = |rest: &str, code| folder.expect(&format!("fuzz x.toml --seeds 2 --jobs 1 {rest}"), code);
+    let (lossy, first) = ("--set db.env=SYNC=no", || folder.sarif()["results"][0].clone());
+    fuzz(&format!("--adopt none.json {files}"), 0);
+    assert!(first().is_null() && folder.sarif()["invocations"][0]["executionSuccessful"] == true);
+    let text = fuzz(&format!("{lossy} --baseline none.json --fail-fast {files}"), 1);
+    assert!(text.contains("the baseline lacks 1 failure") && text.contains("1 run not tried"), "{text}");
+    assert_eq!(folder.sarif()["invocations"][0]["executionSuccessful"], false);
+    let new = first();
+    assert_eq!([&new["level"], &new["ruleId"]], ["error", "law/store"]);
+    assert_eq!(new["locations"][0]["physicalLocation"]["artifactLocation"]["uri"], "x.toml");
+    fuzz(&format!("{lossy} --adopt known.json"), 0);
+    let text = fuzz(&format!("{lossy} --baseline known.json --fail-fast --store a"), 0);
+    assert!(text.contains("KNOWN x: store") && !text.contains("not tried"), "{text}");
+    folder.expect(&format!("merge a {files}"), 0);
+    assert_eq!((folder.cases("failure").len(), folder.cases("skipped").len()), (0, 2));
+    assert!(first()["level"] == "warning" && first()["partialFingerprints"] == new["partialFingerprints"]);
+    assert!(fuzz("--baseline x.toml", 2).contains("isn't a file that `fuzz --adopt` wrote"));
+}
+
+#[test]
+fn a_sweep_that_a_known_failure_keeps_from_trying_anything_does_not_pass() {
+    needs_programs!();
+    let (folder, sweep) = (Folder::new(), "fuzz x.toml --sweep --jobs 1 --set db.env=SYNC=no");
+    let text = folder.expect(&format!("{sweep} --adopt known.json --sarif out/x.sarif"), 4);
+    assert!(text.contains("it fails without any added fault"), "{text}");
+    assert_eq!(folder.sarif()["invocations"][0]["executionSuccessful"], false);
 }

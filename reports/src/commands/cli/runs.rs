@@ -67,6 +67,51 @@ pub struct ReplayArgs {
     pub strict: bool,
 }
 
+/// The flags that `fuzz` and `survive` share.
+#[cfg(not(live))]
+#[derive(Clone, Debug, Default, Args)]
+#[non_exhaustive]
+pub struct CampaignArgs {
+    /// Runs at once [default: the number of cores]
+    #[arg(long)]
+    pub jobs: Option<usize>,
+    /// Start no further run after this time; the same command continues
+    #[arg(long, value_name = "DURATION", value_parser = duration)]
+    pub time_limit: Option<u64>,
+    /// Start no further run after the first failure that isn't in the baseline
+    #[arg(long)]
+    pub fail_fast: bool,
+    /// Do only part K of N of the work; `merge` joins the stores of all parts
+    #[arg(long, value_name = "K/N")]
+    pub shard: Option<scenarios::campaign::Shard>,
+    /// Fail (exit 5) if a run or a question was left out, undecided or not judged, or a fault or law was never tested
+    #[arg(long)]
+    pub strict: bool,
+    /// Fail only for what got worse since `--adopt` wrote this file
+    #[arg(long, value_name = "FILE")]
+    pub baseline: Option<PathBuf>,
+    /// Record today's findings as known: write this file for `--baseline`, and don't fail for them
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["baseline", "shard", "fail_fast"])]
+    pub adopt: Option<PathBuf>,
+    /// Write a JUnit file with a case for each run, test or question
+    #[arg(long, value_name = "FILE")]
+    pub junit: Option<PathBuf>,
+    /// Write the findings as SARIF, for code scanning
+    #[arg(long, value_name = "FILE")]
+    pub sarif: Option<PathBuf>,
+    /// Write the findings as a Code Quality report, for GitLab
+    #[arg(long, value_name = "FILE")]
+    pub code_quality: Option<PathBuf>,
+}
+
+#[cfg(not(live))]
+impl CampaignArgs {
+    /// Only `--jobs`.
+    pub(crate) fn with_jobs(jobs: Option<usize>) -> Self {
+        Self { jobs, ..Self::default() }
+    }
+}
+
 /// `fuzz`.
 #[cfg(not(live))]
 #[derive(Debug, Args)]
@@ -90,7 +135,7 @@ pub struct FuzzArgs {
     #[arg(long, value_name = "DURATION", requires = "sweep", value_parser = duration)]
     pub shrink_for: Option<u64>,
     /// Run each plan or stored run, then vary its seed and its faults, and compare the rate of its failure with that before your change
-    #[arg(long, requires = "scenarios", conflicts_with_all = ["sweep", "shard", "publish", "variant", "exclude", "errors_for", "check_determinism", "require_coverage", "junit"])]
+    #[arg(long, requires = "scenarios", conflicts_with_all = ["sweep", "shard", "publish", "variant", "exclude", "errors_for", "check_determinism", "require_coverage", "junit", "baseline", "adopt", "sarif", "code_quality"])]
     pub around: bool,
     /// Hold the threads of all programs for moments, to find races between them; the same as --set stalls=on
     #[arg(long, conflicts_with = "around")]
@@ -121,18 +166,6 @@ pub struct FuzzArgs {
     /// Take the first seed from a commit's hash: new for each commit, and the same on every machine
     #[arg(long, value_name = "HASH", conflicts_with = "base")]
     pub seed_from_commit: Option<String>,
-    /// Run only the k-th of n parts of the batch or sweep
-    #[arg(long, value_name = "K/N", default_value = "1/1")]
-    pub shard: scenarios::fuzz::Shard,
-    /// Runs at once [default: the number of cores]
-    #[arg(long)]
-    pub jobs: Option<usize>,
-    /// Start no further run after this time
-    #[arg(long, value_name = "DURATION", value_parser = duration)]
-    pub time_limit: Option<u64>,
-    /// Start no further run after the first failure
-    #[arg(long)]
-    pub fail_fast: bool,
     /// Change a setting of the service, or `drain`; values for one list or map, such as `env`, add up
     #[arg(long, value_name = "KEY=VALUE", value_parser = setting)]
     pub set: Vec<(String, String)>,
@@ -145,18 +178,15 @@ pub struct FuzzArgs {
     /// Fail (exit 1) if a coverage mark of the service was never reached
     #[arg(long)]
     pub require_coverage: bool,
-    /// Write a JUnit file with a case for each run, or for each test of the command
-    #[arg(long, value_name = "FILE")]
-    pub junit: Option<PathBuf>,
-    /// Fail (exit 5) if runs were left out or undecided, or a fault or law was never tested
-    #[arg(long)]
-    pub strict: bool,
     /// Copy the results to this folder of an object store, and continue from those already there: file:///… or s3://…
     #[arg(long, value_name = "URL")]
     pub publish: Option<String>,
     /// Flags for compose files.
     #[command(flatten)]
     pub(crate) compose: ComposeArgs,
+    /// The flags of all searches.
+    #[command(flatten)]
+    pub campaign: CampaignArgs,
 }
 
 #[cfg(not(live))]
@@ -204,10 +234,10 @@ pub struct MergeArgs {
     /// For a survey: write an HTML page
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
-    /// For a survey: write its findings as SARIF, for code scanning
+    /// Write the findings as SARIF, for code scanning
     #[arg(long, value_name = "FILE")]
     pub sarif: Option<PathBuf>,
-    /// For a survey: write its findings as a Code Quality report, for GitLab
+    /// Write the findings as a Code Quality report, for GitLab
     #[arg(long, value_name = "FILE")]
     pub code_quality: Option<PathBuf>,
     /// Fail (exit 1) if a coverage mark of the service was never reached

@@ -31,9 +31,12 @@ pub(super) fn around(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         store: &store,
         base: of_commit.transpose().map_err(anyhow::Error::msg)?.unwrap_or(arguments.base),
         runs: arguments.seeds,
-        fail_fast: arguments.fail_fast,
-        jobs: program.jobs(arguments.jobs),
-        time_limit: arguments.time_limit.map(|limit_ns| Duration::from_nanos(limit_ns / plans.len() as u64)),
+        fail_fast: arguments.campaign.fail_fast,
+        jobs: program.jobs(arguments.campaign.jobs),
+        time_limit: arguments
+            .campaign
+            .time_limit
+            .map(|limit_ns| Duration::from_nanos(limit_ns / plans.len() as u64)),
         budget: program.budget(),
         stop: &stop,
         progress: &|rate| {
@@ -55,8 +58,8 @@ pub(super) fn around(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         exits.extend(match around.conclusion() {
             Conclusion::Fails | Conclusion::Hidden | Conclusion::FailsOtherwise => Some(Exit::Violation),
             Conclusion::NoVerdict => Some(Exit::NothingRan),
-            Conclusion::Unproven => arguments.strict.then_some(Exit::Undecided),
-            Conclusion::Fixed => (arguments.strict && around.now.is_cut).then_some(Exit::Undecided),
+            Conclusion::Unproven => arguments.campaign.strict.then_some(Exit::Undecided),
+            Conclusion::Fixed => (arguments.campaign.strict && around.now.is_cut).then_some(Exit::Undecided),
         });
     }
     Ok(if stop.load(Ordering::Relaxed) {

@@ -1,5 +1,6 @@
 //! What a batch prints while it runs.
 
+use crate::batch::baseline::Baseline;
 use crate::batch::progress::Progress;
 use crate::cli::FuzzArgs;
 use crate::forms::{batch, swept};
@@ -19,7 +20,8 @@ use std::time::Duration;
 pub(super) struct Lines<'a> {
     program: &'a Program,
     pub(super) progress: Progress,
-    arguments: &'a FuzzArgs,
+    fails_fast: bool,
+    baseline: Option<&'a Baseline>,
     /// Whether the system is a compose file. If it doesn't serve before its faults, it won't on another seed either.
     is_compose: bool,
     /// Reasons that were reported: a full disk is one problem, not one per run.
@@ -33,11 +35,26 @@ pub(super) struct Lines<'a> {
 }
 
 impl<'a> Lines<'a> {
-    pub(super) fn new(program: &'a Program, arguments: &'a FuzzArgs, is_compose: bool) -> Self {
-        let progress =
-            Progress::new(program.common.quiet).within(arguments.time_limit.map(Duration::from_nanos));
+    pub(super) fn new(
+        program: &'a Program,
+        arguments: &FuzzArgs,
+        baseline: Option<&'a Baseline>,
+        is_compose: bool,
+    ) -> Self {
+        let progress = Progress::new(program.common.quiet)
+            .within(arguments.campaign.time_limit.map(Duration::from_nanos));
         let (troubles, broken, found, flows) = Default::default();
-        Self { program, progress, arguments, is_compose, troubles, broken, found, flows }
+        Self {
+            program,
+            progress,
+            fails_fast: arguments.campaign.fail_fast,
+            baseline,
+            is_compose,
+            troubles,
+            broken,
+            found,
+            flows,
+        }
     }
 
     fn tell(&self, run: &Run, notice: &Notice<'_>) {
@@ -91,10 +108,11 @@ impl Events for Lines<'_> {
         crate::interrupt::has_come()
     }
 
-    fn is_enough(&self, _: &Run, result: &RunResult) -> bool {
+    fn is_enough(&self, run: &Run, result: &RunResult) -> bool {
         let is_idle =
             matches!(result, RunResult::Ended(run) if run.shows_nothing().is_some() && run.faults.is_empty());
-        result.has_failed() && (self.arguments.fail_fast || self.is_compose && is_idle)
+        let is_known = self.baseline.is_some_and(|baseline| baseline.has_run(run, result));
+        result.has_failed() && !is_known && (self.fails_fast || self.is_compose && is_idle)
     }
 
     fn event(&self, event: &Event<'_>) {

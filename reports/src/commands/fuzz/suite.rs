@@ -121,8 +121,9 @@ impl<'a> Suites<'a> {
 
     /// Whether the result has a verdict for each test. Otherwise they are a batch like any other, with one for each seed.
     pub(super) fn has_verdicts(&self) -> bool {
-        let FuzzArgs { shard, publish, require_coverage, .. } = self.arguments;
-        let is_batch = shard.numbers().1 > 1 || publish.is_some() || *require_coverage;
+        let FuzzArgs { campaign, publish, require_coverage, .. } = self.arguments;
+        let is_batch =
+            campaign.shard.unwrap_or_default().numbers().1 > 1 || publish.is_some() || *require_coverage;
         self.units.is_empty() || !is_batch && self.units.iter().any(|unit| unit.runner != Runner::ExitCode)
     }
 
@@ -217,9 +218,9 @@ impl<'a> Suites<'a> {
             base: of_commit.unwrap_or(arguments.base),
             seeds: arguments.seeds,
             overrides: &arguments.overrides(),
-            jobs: program.jobs(arguments.jobs),
-            time_limit: arguments.time_limit.map(Duration::from_nanos),
-            fails_fast: arguments.fail_fast,
+            jobs: program.jobs(arguments.campaign.jobs),
+            time_limit: arguments.campaign.time_limit.map(Duration::from_nanos),
+            fails_fast: arguments.campaign.fail_fast,
             twice: arguments.check_determinism,
             store: &program.store(),
             ran: &ran,

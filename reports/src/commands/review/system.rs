@@ -4,7 +4,7 @@ use super::deployed::{Context, Entrance};
 use super::needs::{self, Way};
 use super::records::{self, with_keys};
 use super::{Reviewed, stated};
-use crate::cli::ReviewArgs;
+use crate::cli::{CampaignArgs, ReviewArgs};
 use crate::commands::survive::{Opened, SurviveArgs, again, opened, say};
 use crate::exit::Exit;
 use crate::program::Program;
@@ -123,7 +123,7 @@ fn as_found(arguments: &ReviewArgs, survey: &SurviveArgs) -> ReviewArgs {
 fn as_survey(arguments: &ReviewArgs, inputs: &Inputs) -> SurviveArgs {
     SurviveArgs {
         system: arguments.file.display().to_string(),
-        jobs: arguments.jobs,
+        campaign: CampaignArgs::with_jobs(arguments.jobs),
         set: inputs.settings.clone(),
         stand_ins: if inputs.wants_stand_ins { StandIns::Always } else { StandIns::WithoutEntrances },
         compose: arguments.compose.clone(),

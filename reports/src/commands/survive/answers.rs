@@ -3,6 +3,7 @@
 use super::files::read_baseline;
 use super::{SurviveArgs, say};
 use crate::batch::progress::Progress;
+use crate::cli::CampaignArgs;
 use crate::program::Program;
 use crate::survive::forms;
 use anyhow::Result;
@@ -35,7 +36,7 @@ pub(super) struct Asked {
 
 /// The journal of one `part` of this command. It depends on nothing that a start finds out or writes, since the next start may differ.
 pub(super) fn journal(program: &Program, arguments: &SurviveArgs, plan: &Plan, part: &str) -> Journal {
-    let SurviveArgs { only, all, shard, costs, rules, .. } = arguments;
+    let SurviveArgs { only, all, costs, rules, campaign: CampaignArgs { shard, .. }, .. } = arguments;
     Journal::of(
         &program.common.store,
         with_rules(plan, rules.as_deref()),
@@ -160,13 +161,18 @@ fn decisive(
     system: &System<'_>,
     questions: &[Question],
 ) -> Result<impl Fn(&Answer) -> bool + use<>> {
-    let baseline =
-        arguments.baseline.as_deref().filter(|_| arguments.fail_fast).map(read_baseline).transpose()?;
+    let baseline = arguments
+        .campaign
+        .baseline
+        .as_deref()
+        .filter(|_| arguments.campaign.fail_fast)
+        .map(read_baseline)
+        .transpose()?;
     let before = baseline.map(|before| survive::released::translated(&before, questions));
     // A baseline has only the results that parts add up to, and a survey may expect a stage of a bad configuration to fail.
     let is_rollout = arguments.from.is_some() && before.is_none() && questions.iter().all(Question::is_stage);
     let (counts, fail_on) =
-        (arguments.fail_fast && (!system.studied.is_part || is_rollout), arguments.fail_on);
+        (arguments.campaign.fail_fast && (!system.studied.is_part || is_rollout), arguments.fail_on);
     Ok(move |answer: &Answer| counts && crate::survive::fails(answer, before.as_deref(), fail_on))
 }
 

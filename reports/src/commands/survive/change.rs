@@ -112,7 +112,7 @@ pub(super) fn rehearse(
     let mut start = Start::default();
     start.warnings.clone_from(&rehearsal.warnings);
     let about = About {
-        before: before.or(arguments.adopt.as_ref().map(|_| answers.clone())),
+        before: before.or(arguments.campaign.adopt.as_ref().map(|_| answers.clone())),
         fail_on: arguments.fail_on,
         notes,
         rare: 0,
@@ -124,7 +124,10 @@ pub(super) fn rehearse(
         .with(&rollout);
     let mut unwritten = show(program, &files::files_of(arguments), &survey);
     unwritten.extend(
-        arguments.shard.and_then(|shard| keep(shard, system, &whole, (&start, &answers, &about)).err()),
+        arguments
+            .campaign
+            .shard
+            .and_then(|shard| keep(shard, system, &whole, (&start, &answers, &about)).err()),
     );
     let is_left =
         left.inspect(|left| say(program, left)).is_some() || system.is_late() || system.is_stopped();
@@ -176,12 +179,13 @@ fn exit(
     whole: &Whole,
     answers: &[Answer],
 ) -> Exit {
-    let is_done = whole.staged.is_done(arguments.shard.unwrap_or_default());
+    let is_done = whole.staged.is_done(arguments.campaign.shard.unwrap_or_default());
     let is_changed = whole.staged.change.units.iter().any(Unit::is_changed);
     let is_rolled_out = whole.staged.upgrade.has_started || whole.staged.upgrade.has(Kind::Upgraded);
-    let is_cut_short = !is_done && (arguments.time_limit.is_none() || !is_rolled_out)
+    let is_cut_short = !is_done && (arguments.campaign.time_limit.is_none() || !is_rolled_out)
         || opened.system.campaign.has_failed_fast();
-    match judge(survey, false, arguments.strict && (arguments.shard.is_none() || !is_done)) {
+    match judge(survey, false, arguments.campaign.strict && (arguments.campaign.shard.is_none() || !is_done))
+    {
         // The time limit stops runs too, and leaves the verdict.
         _ if opened.system.campaign.is_interrupted() => Exit::Interrupted,
         Exit::Success | Exit::Undecided if !is_changed && !whole.unapplied.is_empty() => Exit::NothingRan,
@@ -189,9 +193,9 @@ fn exit(
         Exit::Success if !arguments.check.is_empty() && answers.iter().any(Answer::has_failed) => {
             Exit::Violation
         }
-        Exit::Success if arguments.strict && whole.is_behind() => Exit::Undecided,
+        Exit::Success if arguments.campaign.strict && whole.is_behind() => Exit::Undecided,
         Exit::Success
-            if arguments.strict
+            if arguments.campaign.strict
                 && whole
                     .worse
                     .as_ref()

@@ -79,7 +79,8 @@ pub(super) fn described(program: &Program, arguments: &SurviveArgs) -> Result<De
 
 /// The files that hogwash writes, or that say how it judges. They are no part of the system.
 pub(super) fn own_files(program: &Program, arguments: &SurviveArgs) -> Vec<PathBuf> {
-    let named = [&arguments.rules, &arguments.baseline].into_iter().flatten().chain([&program.common.store]);
+    let named =
+        [&arguments.rules, &arguments.campaign.baseline].into_iter().flatten().chain([&program.common.store]);
     let declared = arguments.file.iter().flat_map(ProjectFile::own_files);
     files::written(arguments).map(PathBuf::from).chain(named.cloned()).chain(declared).collect()
 }

@@ -62,7 +62,8 @@ pub(super) fn ask(
     let is_own = |words: &String| !named(&all, words).is_empty() && named(&others, words).is_empty();
     let (costs, _) = &opened.described.costs;
     // Only a steady load measures a profile. Shards don't wait for one, since they must all have the same plan.
-    let must_measure = matches!(costs, Source::File(path) if !path.exists()) && arguments.shard.is_none();
+    let must_measure =
+        matches!(costs, Source::File(path) if !path.exists()) && arguments.campaign.shard.is_none();
     let is_all = !must_measure && !arguments.only.is_empty() && arguments.only.iter().all(is_own);
     // A whole ID or sentence means its own question, and no experiment with the same words.
     let mut own = arguments.clone();
@@ -75,7 +76,7 @@ pub(super) fn ask(
     if !study.is_draft() {
         write_rules(arguments, &start)?;
     }
-    let shard = arguments.shard.unwrap_or_default();
+    let shard = arguments.campaign.shard.unwrap_or_default();
     let (asked, earlier) = match which {
         Which::Leading => (system.leading(&share(&questions, shard)), &[][..]),
         Which::After(earlier) => (share(&questions, shard), earlier),

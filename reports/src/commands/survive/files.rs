@@ -1,6 +1,8 @@
 //! The files that a survey reads and writes.
 
 use super::SurviveArgs;
+use crate::cli::CampaignArgs;
+use crate::forms::scanning::{code_quality, sarif};
 use crate::survive::{Survey, forms, markdown, page, scanning};
 use anyhow::{Context, Result, ensure};
 use std::path::{Path, PathBuf};
@@ -28,15 +30,17 @@ pub(super) fn files(paths: [&Option<PathBuf>; 6]) -> Files<'_> {
         markdown::markdown,
         forms::junit,
         page::html,
-        scanning::sarif,
-        scanning::code_quality,
+        |survey| sarif(&scanning::findings(survey)),
+        |survey| code_quality(&scanning::findings(survey)),
     ];
     paths.into_iter().zip(forms).filter_map(|(path, form)| Some((path.as_deref()?, form))).collect()
 }
 
 pub(super) fn files_of(arguments: &SurviveArgs) -> Files<'_> {
-    let SurviveArgs { json, markdown, junit, html, sarif, code_quality, .. } = arguments;
-    let adopted = arguments.adopt.as_deref().map(|path| (path, forms::json_lines as Form));
+    let SurviveArgs {
+        json, markdown, html, campaign: CampaignArgs { junit, sarif, code_quality, .. }, ..
+    } = arguments;
+    let adopted = arguments.campaign.adopt.as_deref().map(|path| (path, forms::json_lines as Form));
     files([json, markdown, junit, html, sarif, code_quality]).into_iter().chain(adopted).collect()
 }
 

@@ -44,7 +44,7 @@ pub(super) fn checked(exit: Exit, arguments: &SurviveArgs, asked: &[Question], a
         return Exit::Violation;
     }
     let untested = arguments.check.iter().find(|name| !check::is_tested(asked, answers, name));
-    untested.filter(|_| arguments.shard.is_none()).map_or(exit, |name| {
+    untested.filter(|_| arguments.campaign.shard.is_none()).map_or(exit, |name| {
         eprintln!("error: the fix isn't checked, since `{name}` wasn't tested: its requests must still work, and be seen");
         Exit::NothingRan
     })

@@ -34,8 +34,11 @@ pub(crate) fn init(program: &Program, InitArgs { system, ci, compose }: &InitArg
     let action = ci.iter().flatten().next().map(|copy| action(copy)).transpose()?;
     let (path, mut open) = (folder.join(PROJECT_FILE), Vec::new());
     let path = path.strip_prefix(".").unwrap_or(&path);
-    let mut survey =
-        SurviveArgs { system: folder.display().to_string(), jobs: Some(1), ..SurviveArgs::default() };
+    let mut survey = SurviveArgs {
+        system: folder.display().to_string(),
+        campaign: crate::cli::CampaignArgs::with_jobs(Some(1)),
+        ..SurviveArgs::default()
+    };
     if path.symlink_metadata().is_ok() {
         ensure!(
             ProjectFile::is_at(path),

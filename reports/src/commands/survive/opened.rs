@@ -30,8 +30,10 @@ pub(super) fn open<'a>(
     arguments: &SurviveArgs,
     described: Described,
 ) -> Result<Option<Opened<'a>>> {
-    let (time_limit, stop) =
-        (arguments.time_limit.map(Duration::from_nanos), interrupt::flag("the answers so far follow")?);
+    let (time_limit, stop) = (
+        arguments.campaign.time_limit.map(Duration::from_nanos),
+        interrupt::flag("the answers so far follow")?,
+    );
     // On a terminal, the line takes the place of the bar, which is drawn again.
     let tell: fn(&str) =
         |line| eprintln!("{}{line}", if std::io::stderr().is_terminal() { "\r\x1b[2K" } else { "" });
@@ -39,7 +41,7 @@ pub(super) fn open<'a>(
         stack: &program.stack,
         plan: described.plan.clone(),
         store: program.store().optional(),
-        campaign: Campaign::new(program.jobs(arguments.jobs), time_limit, stop),
+        campaign: Campaign::new(program.jobs(arguments.campaign.jobs), time_limit, stop),
         idle: BTreeSet::new(),
         budget: program.limited(Budget { memory_bytes: u64::MAX, ..Budget::default() }),
         unstored: OnceLock::new(),

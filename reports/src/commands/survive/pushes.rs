@@ -31,7 +31,7 @@ impl Opened<'_> {
         pushes.retain(|own| *own != Subject::Next);
         // A shard doesn't know yet which questions it gets. Each call repeats the upgrade, so it must leave time for others.
         self.system.campaign = whole.share(3);
-        for own in pushes.iter().filter(|_| arguments.shard.is_none()) {
+        for own in pushes.iter().filter(|_| arguments.campaign.shard.is_none()) {
             self.rehearsed.add(program, arguments, &self.system, &self.described, own.clone())?;
             if self.system.is_late() {
                 // It is tried again at the end, unless it has found something.

@@ -60,8 +60,14 @@ pub struct RecordArgs {
 
 pub(crate) fn record(program: &Program, arguments: &RecordArgs) -> Result<Exit> {
     let RecordArgs { system, set, compose, .. } = arguments.clone();
-    let survey =
-        SurviveArgs { system, set, compose, jobs: Some(1), ..SurviveArgs::default() }.found(program)?;
+    let survey = SurviveArgs {
+        system,
+        set,
+        compose,
+        campaign: crate::cli::CampaignArgs::with_jobs(Some(1)),
+        ..SurviveArgs::default()
+    }
+    .found(program)?;
     if let Some(address) = &arguments.proxy {
         return visit::record(program, arguments, &survey, address.as_deref());
     }

@@ -359,8 +359,10 @@ impl<'a> Results<'a> {
             () if has(|examined| !examined.errors.is_empty()) => Exit::NothingRan,
             // A build tool goes on to its other packages, whose tests its filter may match.
             () if self.count(Status::Passed) == 0 && self.suites.host.is_none() => Exit::NothingRan,
-            () if self.suites.arguments.strict && self.count(Status::Passed) == 0 => Exit::NothingRan,
-            () if self.suites.arguments.strict && self.left() > 0 => Exit::Undecided,
+            () if self.suites.arguments.campaign.strict && self.count(Status::Passed) == 0 => {
+                Exit::NothingRan
+            }
+            () if self.suites.arguments.campaign.strict && self.left() > 0 => Exit::Undecided,
             () => Exit::Success,
         }
     }
@@ -396,7 +398,7 @@ impl<'a> Results<'a> {
         } else {
             println!("{}", harmless(&self.text()));
         }
-        if let Some(path) = &arguments.junit {
+        if let Some(path) = &arguments.campaign.junit {
             let folder = path.parent().map_or(Ok(()), std::fs::create_dir_all);
             folder
                 .and_then(|()| std::fs::write(path, self.junit()))

@@ -47,11 +47,11 @@ pub(in crate::commands::survive) fn is_for(program: &Program, arguments: &Surviv
 }
 
 /// Refuses the flags that only the rehearsal of an application has.
-fn check_flags(SurviveArgs { only, check, shard, dump, rules, .. }: &SurviveArgs) -> Result<()> {
+fn check_flags(SurviveArgs { only, check, campaign, dump, rules, .. }: &SurviveArgs) -> Result<()> {
     let flags = [
         ("--check", !check.is_empty()),
         ("--only", !only.is_empty()),
-        ("--shard", shard.is_some()),
+        ("--shard", campaign.shard.is_some()),
         ("--dump", dump.is_some()),
         ("--rules", rules.is_some()),
     ];
@@ -139,7 +139,7 @@ pub(in crate::commands::survive) fn rehearse(
         return Ok(Exit::NothingRan);
     }
     let about = About {
-        before: before.or(arguments.adopt.as_ref().map(|_| answers.clone())),
+        before: before.or(arguments.campaign.adopt.as_ref().map(|_| answers.clone())),
         fail_on: arguments.fail_on,
         notes,
         rare: 0,
@@ -151,7 +151,7 @@ pub(in crate::commands::survive) fn rehearse(
         (Start::default(), Rollout { summary, outline, stages, differences: Vec::new(), is_one_run: true });
     let survey = Survey::of(&plans[1], &start, &answers, answers.len(), &about, call(program)).with(&rollout);
     let unwritten = show(program, &files::files_of(arguments), &survey);
-    let exit = match judge(&survey, false, arguments.strict) {
+    let exit = match judge(&survey, false, arguments.campaign.strict) {
         Exit::Success if !is_decided => Exit::NothingRan,
         exit => exit,
     };

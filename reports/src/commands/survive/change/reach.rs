@@ -29,7 +29,7 @@ pub(super) fn confine(
     reach: &mut Option<Reach>,
 ) -> Option<Confinement> {
     // All shards must have the same stages, and only the last one measures.
-    (arguments.shard.is_none() && !comparison.change.lacks_smoke_test).then_some(())?;
+    (arguments.campaign.shard.is_none() && !comparison.change.lacks_smoke_test).then_some(())?;
     let reach = reach.insert(measure(program, system, old, comparison));
     let old = import::change::with_own_secrets(old.clone(), new);
     survive::worse::confinement([&old, new], comparison, reach)

@@ -70,7 +70,7 @@ pub(crate) fn ask(
         answers::journal(program, arguments, &system.plan, "").with_programs(system.studied.programs());
     let journal = answers::resumed(program, arguments, &start, journal);
     // A survey has dealt the whole rehearsal to one of its shards.
-    let shard = arguments.shard.filter(|_| arguments.from.is_some()).unwrap_or_default();
+    let shard = arguments.campaign.shard.filter(|_| arguments.from.is_some()).unwrap_or_default();
     let mut asked = Vec::new();
     let mut left = None;
     // A partial rollout that fails leads to the stages of another order.

@@ -192,12 +192,12 @@ fn check_application(program: &Program, word: &str, version: &Described, flags: 
 
 /// Whether no flag names questions, brings data, or lets warnings and gaps count.
 fn is_default(arguments: &SurviveArgs) -> bool {
-    let SurviveArgs { all, strict, only, check, fail_on, dump, baseline, adopt, .. } = arguments;
-    !all && !strict
+    let SurviveArgs { all, only, check, fail_on, dump, campaign, .. } = arguments;
+    !all && !campaign.strict
         && only.is_empty()
         && check.is_empty()
         && fail_on.is_none()
-        && [dump, baseline, adopt].iter().all(|file| file.is_none())
+        && [dump, &campaign.baseline, &campaign.adopt].iter().all(|file| file.is_none())
 }
 
 /// Lets `change`, whose versions `plan` has, ask what the flags and settings call for.

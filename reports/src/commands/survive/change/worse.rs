@@ -38,7 +38,10 @@ fn obstacle(
     let only = &whole.staged.change.only;
     let is_named = Selector::new(only).names_regressions();
     // A baseline may excuse the failure, and must know all.
-    let wants_all = is_named || arguments.all || arguments.baseline.is_some() || arguments.adopt.is_some();
+    let wants_all = is_named
+        || arguments.all
+        || arguments.campaign.baseline.is_some()
+        || arguments.campaign.adopt.is_some();
     let mildest = arguments.fail_on.unwrap_or(invariants::outcomes::Severity::Medium);
     let fails = answers.iter().any(|answer| answer.has_failed() && answer.severity() <= Some(mildest));
     Some(match () {
@@ -67,7 +70,7 @@ pub(super) fn add(
     whole: &mut Whole,
 ) -> Vec<Journal> {
     let change = &comparison.change;
-    let (shard, shards) = arguments.shard.unwrap_or_default().numbers();
+    let (shard, shards) = arguments.campaign.shard.unwrap_or_default().numbers();
     if shard < shards || !change.units.iter().any(Unit::is_changed) {
         return Vec::new();
     }
@@ -131,7 +134,7 @@ fn ask(
     };
     let old = import::change::with_own_secrets(plans[0].clone(), plans[1]);
     let order = Order {
-        has_baseline: arguments.baseline.is_some() || arguments.adopt.is_some(),
+        has_baseline: arguments.campaign.baseline.is_some() || arguments.campaign.adopt.is_some(),
         scratch: scratch.path(),
         plans: [&old, plans[1]],
         comparison,

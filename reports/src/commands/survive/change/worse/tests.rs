@@ -44,7 +44,8 @@ fn are_asked(rollout: Rollout, arguments: &SurviveArgs, only: &[&str], regressio
 #[test]
 fn after_a_failed_rollout_they_need_a_version_that_serves_and_all_a_baseline_or_only() {
     let all = SurviveArgs { all: true, ..SurviveArgs::default() };
-    let baseline = SurviveArgs { baseline: Some("known.jsonl".into()), ..SurviveArgs::default() };
+    let mut baseline = SurviveArgs::default();
+    baseline.campaign.baseline = Some("known.jsonl".into());
     for (arguments, only, expected) in [
         (&SurviveArgs::default(), &[][..], [true, false, false]),
         (&all, &[], [true, true, false]),
