@@ -12,6 +12,7 @@ pub use journal::Journal;
 pub use progress::Progress;
 pub use shard::Shard;
 
+use std::collections::BTreeMap;
 use std::iter::Peekable;
 use std::ops::Deref;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
@@ -159,6 +160,19 @@ impl<Stop: Deref<Target = AtomicBool> + Clone> Campaign<Stop> {
         self.run(&mut list, work);
         list.jobs.peek().is_none()
     }
+}
+
+/// The results of `work` for all `items`, in their order, from `jobs` threads.
+pub(crate) fn map<T: Send, R: Send>(
+    jobs: usize,
+    items: impl IntoIterator<Item = T>,
+    work: impl Fn(T) -> R + Sync,
+) -> Vec<R> {
+    let (campaign, mut results) =
+        (Campaign::new(jobs, None, Arc::new(AtomicBool::new(false))), BTreeMap::new());
+    let work = |(index, item): (usize, T)| (index, work(item));
+    campaign.each(items.into_iter().enumerate(), work, |(index, result)| _ = results.insert(index, result));
+    results.into_values().collect()
 }
 
 /// The strategy of [`Campaign::each`].

@@ -11,7 +11,7 @@ use crate::sandbox::{Budget, Sandbox};
 use crate::shrink::{Answer, Answers, Outcome, Pace, Shrunk};
 use crate::store::{Broken, StoredRun, read_json, write_file};
 use crate::usual;
-use crate::{aims, describe};
+use crate::{aims, campaign, describe};
 use invariants::effects::AIMS;
 use invariants::{Verdict, recovers, service};
 use serde::{Deserialize, Serialize};
@@ -19,10 +19,8 @@ use sim::fault::Fault;
 use sim::plan::Plan;
 use sim::stack::Stack;
 use sim::world::FreshChance;
-use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 /// Format version of explanations in files.
@@ -256,20 +254,7 @@ struct Asker<'a> {
 impl Asker<'_> {
     /// How each of `plans` ends; `None` where time was up.
     fn outcomes(&self, plans: &[(Plan, Option<FreshChance>)]) -> Vec<Option<Outcome>> {
-        let (next, answers) = (AtomicUsize::new(0), Mutex::new(BTreeMap::new()));
-        std::thread::scope(|scope| {
-            for _ in 0..self.options.jobs.max(1) {
-                scope.spawn(|| {
-                    loop {
-                        let index = next.fetch_add(1, Ordering::Relaxed);
-                        let Some((plan, fresh_chance)) = plans.get(index) else { return };
-                        let answer = self.answer(plan, *fresh_chance);
-                        answers.lock().unwrap_or_else(PoisonError::into_inner).insert(index, answer);
-                    }
-                });
-            }
-        });
-        answers.into_inner().unwrap_or_else(PoisonError::into_inner).into_values().collect()
+        campaign::map(self.options.jobs, plans, |(plan, fresh_chance)| self.answer(plan, *fresh_chance))
     }
 
     /// Whether the law holds for each of `plans`; `None` if time was up for one.

@@ -18,7 +18,7 @@ mod work;
 pub use crate::campaign::Shard;
 pub use causes::Failure;
 pub use logged::{Exercised, Occurred, RareLine};
-pub use merge::{MergeError, Merged, Results, merge, outcomes, recount, results};
+pub use merge::{MergeError, Merged, Results, merge, outcomes};
 pub use tally::{Distinct, Summary};
 
 use crate::campaign::{Campaign, End, Journal};

@@ -146,7 +146,7 @@ pub(super) fn check_alike(all: &[(Shard, Vec<identity::Input>)]) -> Result<(), M
     Ok(())
 }
 
-/// What [`results`] knows besides the runs.
+/// What [`outcomes`] knows besides the runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Results {
@@ -163,18 +163,7 @@ const UNTRIED_MAX: usize = 10_000;
 
 /// Calls `each` for all runs of the batch whose name begins with `batch`, or of the only batch, shard by
 /// shard. If `batch` is the whole name of one shard, runs of others don't count as untried.
-///
-/// # Errors
-/// If there is no such batch.
-pub fn results(
-    stores: &[Store],
-    batch: Option<&str>,
-    each: &mut dyn FnMut(&Run, &RunResult),
-) -> Result<Results, MergeError> {
-    outcomes(stores, batch, &mut |run, result, _| each(run, result))
-}
-
-/// Like [`results`]. `each` also learns whether the run had faults, of which none happened.
+/// `each` also learns whether the run had faults, of which none happened.
 ///
 /// # Errors
 /// If there is no such batch.
@@ -211,18 +200,6 @@ pub fn outcomes(
     }
     let without_effect = happened.difference(&with_effect).cloned().collect();
     Ok(Results { idle: idle.difference(&happened).cloned().collect(), without_effect, untried })
-}
-
-/// Like [`results`]. Returns scenario and name of each fault that never happened.
-///
-/// # Errors
-/// If there is no such batch.
-pub fn recount(
-    stores: &[Store],
-    batch: Option<&str>,
-    each: &mut dyn FnMut(&Run, &RunResult),
-) -> Result<Vec<(String, String)>, MergeError> {
-    results(stores, batch, each).map(|results| results.idle)
 }
 
 /// The journals of the selected batch, at least one.

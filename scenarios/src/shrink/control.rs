@@ -3,6 +3,7 @@
 
 use super::one_target_each;
 use super::pace::Pace;
+use crate::campaign;
 use crate::sandbox::Sandbox;
 use crate::store::plan_digest;
 use crate::usual;
@@ -112,14 +113,9 @@ impl Control {
         if self.kept.iter().any(|(without, _)| *without == Without::OtherHits) {
             return;
         }
-        let (this, hits) = (&*self, hits(plan));
+        let hits = hits(plan);
         let survives = |some: &[Plan]| {
-            std::thread::scope(|scope| {
-                let runs: Vec<_> =
-                    some.iter().map(|hit| scope.spawn(move || this.run(hit, stack, pace))).collect();
-                let passed: Vec<_> = runs.into_iter().map(|run| run.join().ok().flatten()).collect();
-                passed.iter().all(Option::is_some)
-            })
+            campaign::map(jobs, some, |hit| self.run(hit, stack, pace)).iter().all(Option::is_some)
         };
         if !hits.is_empty() && !hits.contains(plan) && hits.chunks(jobs.max(1)).all(survives) {
             self.keep(plan, &[Without::OtherHits], stack, pace, jobs);
@@ -128,17 +124,10 @@ impl Control {
 
     /// Keeps those of `all` in which `plan` keeps the law.
     fn keep(&mut self, plan: &Plan, all: &[Without], stack: &Arc<dyn Stack>, pace: Pace<'_>, jobs: usize) {
-        let (this, mut kept) = (&*self, Vec::new());
         let run =
-            |without: &Without| Some((without.clone(), this.run_all(&without.apply(plan), stack, pace)?));
-        let run = &run;
-        for some in all.chunks(jobs.max(1)) {
-            std::thread::scope(|scope| {
-                let runs: Vec<_> = some.iter().map(|without| scope.spawn(move || run(without))).collect();
-                kept.extend(runs.into_iter().filter_map(|run| run.join().ok().flatten()));
-            });
-        }
-        self.kept.extend(kept);
+            |without: &Without| Some((without.clone(), self.run_all(&without.apply(plan), stack, pace)?));
+        let kept = campaign::map(jobs, all, run);
+        self.kept.extend(kept.into_iter().flatten());
     }
 
     /// Whether the first plan works without its faults or settings; otherwise too much is asked of too few nodes.

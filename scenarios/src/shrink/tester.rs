@@ -2,6 +2,7 @@
 use super::ShrinkOptions;
 use super::control::{Answers, Control};
 use super::pace::Pace;
+use crate::campaign;
 use crate::runner::RunReport;
 use crate::sandbox::Sandbox;
 use crate::store::{Broken, plan_digest};
@@ -238,20 +239,8 @@ impl<'a> Tester<'a> {
             outcome == Some(Outcome::Same)
                 && (uncontrolled == Some(plan.nodes.len()) || control.passes(plan, stack, pace))
         };
-        let answers: Vec<(bool, bool)> = std::thread::scope(|scope| {
-            let asked: Vec<_> = plans
-                .iter()
-                .zip(&digests)
-                .map(|(plan, digest)| match tried.get(digest) {
-                    Some(known) => Err(*known),
-                    None => Ok(scope.spawn(move || explains(plan))),
-                })
-                .collect();
-            let wait = |asked: Result<std::thread::ScopedJoinHandle<'_, bool>, bool>| match asked {
-                Ok(thread) => (thread.join().unwrap_or(false), true),
-                Err(known) => (known, false),
-            };
-            asked.into_iter().map(wait).collect()
+        let answers = campaign::map(plans.len(), plans.iter().zip(&digests), |(plan, digest)| {
+            tried.get(digest).map_or_else(|| (explains(plan), true), |known| (*known, false))
         });
         for (digest, (fails, new)) in digests.into_iter().zip(&answers) {
             self.runs += u32::from(*new);
