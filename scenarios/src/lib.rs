@@ -122,6 +122,7 @@ pub mod runner;
 #[cfg(not(live))]
 pub mod sandbox;
 pub mod scenario;
+pub mod scope;
 mod secrets;
 pub mod section;
 mod service;
