@@ -10,7 +10,6 @@ use crate::batch::exercised;
 use crate::cli::{CampaignArgs, ComposeArgs, FuzzArgs};
 use crate::entry::Entry;
 use crate::exit::Exit;
-use crate::interrupt;
 use crate::program::Program;
 use anyhow::Result;
 use clap::Args;
@@ -165,7 +164,6 @@ impl Test<'_> {
         limit_ns: Option<u64>,
         injected: &mut BTreeSet<FaultClass>,
     ) -> Result<Ended> {
-        interrupt::reset();
         let (program, arguments) = (self.program, self.arguments);
         match strategy {
             Strategy::Suite => {
