@@ -20,6 +20,7 @@ pub(crate) mod text;
 mod words;
 
 use invariants::outcomes::Severity;
+use scenarios::fuzz::Shard;
 use sim::plan::Plan;
 use sim::text::{counted, quoted};
 use survive::answer::{Answer, Outcome};
@@ -40,6 +41,15 @@ const STORIES_MOST: usize = 5;
 pub(crate) fn severity(word: &str) -> Result<Severity, &'static str> {
     let mut all = [Severity::High, Severity::Medium, Severity::Low].into_iter();
     all.find(|severity| severity.word() == word).ok_or("write high, medium or low")
+}
+
+/// Whether `answer` fails a survey: it is severe enough, and worse than in the baseline if there is one.
+pub(crate) fn fails(answer: &Answer, before: Option<&[Answer]>, fail_on: Option<Severity>) -> bool {
+    answer.has_failed()
+        && answer.severity() <= fail_on.or(Some(Severity::Medium))
+        && before.is_none_or(|before| {
+            baseline::is_worse(before, answer) && !released::is_due_to_upgrade(before, answer)
+        })
 }
 
 fn is_open(answer: &Answer) -> bool {
@@ -68,6 +78,8 @@ pub(crate) struct Survey<'a> {
     /// The mildest severity that fails.
     fail_on: Severity,
     rollout: Option<&'a Rollout>,
+    /// The shards of a merge that have left no answer.
+    pub(crate) lost: &'a [Shard],
 }
 
 /// What the rehearsal of a change adds to a survey.
@@ -149,6 +161,7 @@ impl<'a> Survey<'a> {
             file: file.as_deref(),
             fail_on: fail_on.unwrap_or(Severity::Medium),
             rollout: None,
+            lost: &[],
         }
     }
 
@@ -261,12 +274,8 @@ impl<'a> Survey<'a> {
         self.answers.iter().filter(|answer| !answer.unseen.is_empty()).count()
     }
 
-    /// Whether `answer` fails the survey: it is severe enough, and worse than in the baseline if there is one.
     pub(crate) fn fails(&self, answer: &Answer) -> bool {
-        self.is_severe(answer)
-            && self.before.is_none_or(|before| {
-                baseline::is_worse(before, answer) && !released::is_due_to_upgrade(before, answer)
-            })
+        fails(answer, self.before, Some(self.fail_on))
     }
 
     /// What has changed since the baseline.

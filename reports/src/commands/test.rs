@@ -7,10 +7,9 @@ mod verdict;
 use super::survive::{NoQuestion, SurviveArgs, say};
 use super::{fuzz, survive};
 use crate::batch::exercised;
-use crate::cli::{ComposeArgs, FuzzArgs};
+use crate::cli::{CampaignArgs, ComposeArgs, FuzzArgs};
 use crate::entry::Entry;
 use crate::exit::Exit;
-use crate::interrupt;
 use crate::program::Program;
 use anyhow::Result;
 use clap::Args;
@@ -165,7 +164,6 @@ impl Test<'_> {
         limit_ns: Option<u64>,
         injected: &mut BTreeSet<FaultClass>,
     ) -> Result<Ended> {
-        interrupt::reset();
         let (program, arguments) = (self.program, self.arguments);
         match strategy {
             Strategy::Suite => {
@@ -198,8 +196,8 @@ impl Test<'_> {
                 Ok(ended(fuzz::of_scenarios(program, &seeds)?, injected))
             }
             Strategy::Sweep(classes) => {
-                let mut sweep =
-                    FuzzArgs { sweep: true, seeds: 1, strict: false, ..self.batch(classes, limit_ns) };
+                let mut sweep = FuzzArgs { sweep: true, seeds: 1, ..self.batch(classes, limit_ns) };
+                sweep.campaign.strict = false;
                 match limit_ns {
                     // Looking for causes would take time beyond the limit.
                     Some(_) => sweep.shrink_for = Some(0),
@@ -210,8 +208,16 @@ impl Test<'_> {
         }
     }
 
+    fn campaign(&self, time_limit: Option<u64>) -> CampaignArgs {
+        CampaignArgs {
+            time_limit,
+            strict: self.arguments.strict,
+            ..CampaignArgs::with_jobs(self.arguments.jobs)
+        }
+    }
+
     fn batch(&self, classes: &[FaultClass], time_limit: Option<u64>) -> FuzzArgs {
-        let TestArgs { path, set, strict, jobs, .. } = self.arguments.clone();
+        let TestArgs { path, set, .. } = self.arguments.clone();
         let words = Vec::from_iter(classes.iter().map(|class| class.word())).join(",");
         let only = (!classes.is_empty()).then(|| (scope::FAULTS.to_owned(), words));
         let (set, compose) = (set.into_iter().chain(only).collect(), self.compose.clone());
@@ -219,18 +225,16 @@ impl Test<'_> {
             scenarios: vec![path],
             base: self.seed,
             set,
-            strict,
-            jobs,
-            time_limit,
+            campaign: self.campaign(time_limit),
             compose,
             ..FuzzArgs::default()
         }
     }
 
     fn survey(&self, time_limit: Option<u64>) -> SurviveArgs {
-        let TestArgs { path: system, from, set, strict, jobs, .. } = self.arguments.clone();
-        let (seed, compose) = (self.seed, self.compose.clone());
-        SurviveArgs { system, from, seed, set, strict, jobs, time_limit, compose, ..SurviveArgs::default() }
+        let TestArgs { path: system, from, set, .. } = self.arguments.clone();
+        let (seed, compose, campaign) = (self.seed, self.compose.clone(), self.campaign(time_limit));
+        SurviveArgs { system, from, seed, set, campaign, compose, ..SurviveArgs::default() }
     }
 }
 

@@ -10,6 +10,8 @@ mod batches;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod books;
 mod calc;
+#[cfg(target_os = "linux")]
+mod campaigns;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod causes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]

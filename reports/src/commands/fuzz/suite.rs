@@ -151,8 +151,9 @@ impl<'a> Suites<'a> {
 
     /// Whether the result has a verdict for each test. Otherwise they are a batch like any other, with one for each seed.
     pub(super) fn has_verdicts(&self) -> bool {
-        let FuzzArgs { shard, publish, require_coverage, .. } = self.arguments;
-        let is_batch = shard.numbers().1 > 1 || publish.is_some() || *require_coverage;
+        let FuzzArgs { campaign, publish, require_coverage, .. } = self.arguments;
+        let is_batch =
+            campaign.shard.unwrap_or_default().numbers().1 > 1 || publish.is_some() || *require_coverage;
         self.units.is_empty() || !is_batch && self.units.iter().any(|unit| unit.runner != Runner::ExitCode)
     }
 
@@ -242,9 +243,9 @@ impl<'a> Suites<'a> {
             base: of_commit.unwrap_or(arguments.base),
             seeds: arguments.seeds,
             overrides: &arguments.overrides(),
-            jobs: program.jobs(arguments.jobs),
-            time_limit: arguments.time_limit.map(Duration::from_nanos),
-            fails_fast: arguments.fail_fast,
+            jobs: program.jobs(arguments.campaign.jobs),
+            time_limit: arguments.campaign.time_limit.map(Duration::from_nanos),
+            fails_fast: arguments.campaign.fail_fast,
             twice: arguments.check_determinism,
             ran: &ran,
         };
@@ -263,7 +264,8 @@ impl<'a> Suites<'a> {
     /// Says which kind of flake the failures of a batch are.
     pub(super) fn explain(&self, summary: &fuzz::Summary) -> Result<()> {
         let is_flaky = summary.held + summary.without_fault > 0 && !summary.timed_out && !summary.interrupted;
-        let limit = self.arguments.time_limit.map(|limit_ns| self.begun + Duration::from_nanos(limit_ns));
+        let limit =
+            self.arguments.campaign.time_limit.map(|limit_ns| self.begun + Duration::from_nanos(limit_ns));
         let until = limit.into_iter().fold(Instant::now() + CAUSES_TIME, Instant::min);
         let failures = summary.failures.iter().filter(|failure| !failure.is_error && self.units.len() == 1);
         for seed in

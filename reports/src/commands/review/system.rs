@@ -4,7 +4,7 @@ use super::deployed::{Context, Entrance};
 use super::needs::{self, Way};
 use super::records::{self, with_keys};
 use super::{Reviewed, stated};
-use crate::cli::ReviewArgs;
+use crate::cli::{CampaignArgs, ReviewArgs};
 use crate::commands::survive::{Opened, SurviveArgs, again, opened, say};
 use crate::exit::Exit;
 use crate::program::Program;
@@ -16,7 +16,6 @@ use review::words;
 use sim::plan::Plan;
 use sim::text::harmless;
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::Duration;
 use survive::cluster::is_cluster;
@@ -100,7 +99,7 @@ pub(super) fn review(
         add_guesses(program, &mut reviewed, missed_by_guess);
         reviewed.answers.push(answer);
         reviewed.trouble = reviewed.trouble.max(trouble);
-        reviewed.is_interrupted = opened.system.stop.load(Ordering::Relaxed);
+        reviewed.is_interrupted = opened.system.campaign.is_interrupted();
         if reviewed.is_interrupted {
             break;
         }
@@ -124,7 +123,7 @@ fn as_found(arguments: &ReviewArgs, survey: &SurviveArgs) -> ReviewArgs {
 fn as_survey(arguments: &ReviewArgs, inputs: &Inputs) -> SurviveArgs {
     SurviveArgs {
         system: arguments.file.display().to_string(),
-        jobs: arguments.jobs,
+        campaign: CampaignArgs::with_jobs(arguments.jobs),
         set: inputs.settings.clone(),
         stand_ins: if inputs.wants_stand_ins { StandIns::Always } else { StandIns::WithoutEntrances },
         compose: arguments.compose.clone(),
@@ -238,7 +237,7 @@ fn observed(
     let mut other = System {
         plan,
         store: system.store.clone(),
-        stop: system.stop.clone(),
+        campaign: system.campaign.clone(),
         idle: BTreeSet::new(),
         unstored: Default::default(),
         studied: Default::default(),

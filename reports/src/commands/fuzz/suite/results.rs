@@ -349,8 +349,10 @@ impl<'a> Results<'a> {
             () if has(|examined| !examined.errors.is_empty()) => Exit::NothingRan,
             // A build tool goes on to its other packages, whose tests its filter may match.
             () if self.count(Status::Passed) == 0 && self.suites.host.is_none() => Exit::NothingRan,
-            () if self.suites.arguments.strict && self.count(Status::Passed) == 0 => Exit::NothingRan,
-            () if self.suites.arguments.strict && self.left() > 0 => Exit::Undecided,
+            () if self.suites.arguments.campaign.strict && self.count(Status::Passed) == 0 => {
+                Exit::NothingRan
+            }
+            () if self.suites.arguments.campaign.strict && self.left() > 0 => Exit::Undecided,
             () => Exit::Success,
         }
     }
@@ -369,7 +371,7 @@ impl<'a> Results<'a> {
 
     /// Writes the JUnit file, if one was asked for. What is no plain file, such as a pipe, gets only the `last` results.
     fn write_junit(&self, is_last: bool) -> Result<()> {
-        let Some(path) = &self.suites.arguments.junit else { return Ok(()) };
+        let Some(path) = &self.suites.arguments.campaign.junit else { return Ok(()) };
         let written = match path.symlink_metadata() {
             Ok(file) if !file.is_file() && !is_last => Ok(()),
             Ok(file) if !file.is_file() => std::fs::write(path, self.junit()),
