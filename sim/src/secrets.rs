@@ -256,8 +256,11 @@ impl Mask {
     /// [Spares](Self::spare) the names that `fact` introduces.
     pub fn spare_names(&mut self, fact: &Fact) {
         match fact {
-            // A test's parameters are values.
-            Fact::Test { name, .. } => name.split(['[', '(']).take(1).for_each(|name| self.spare(name)),
+            Fact::Test { name, .. } => {
+                // Its parameters are values, and a password among them may consist of words.
+                self.spare(name.split(['[', '(']).next().unwrap_or_default());
+                self.needles.remove_in(name, |text, needle| !needle.is_password && is_setting(text));
+            }
             Fact::Flow { topic, id: name, .. }
             | Fact::FlowEffect { topic, effect: name, .. }
             | Fact::FlowTotal { topic, effect: name, .. }
@@ -508,6 +511,7 @@ mod tests {
     fn names_stay_but_tokens_and_parameters_in_them_do_not() {
         let mut mask = mask(&[
             ("AWS_KEY", "test"),
+            ("TZ", "Europe/Berlin"),
             ("ROUTING_KEY", "orders.created.v2"),
             ("TOPIC", "orders-7f3a9c2e"),
             ("PASSWORD", "correct-horse-7"),
@@ -521,6 +525,7 @@ mod tests {
         for (mut fact, wanted) in [
             (test("test_up.Up.test_small"), test("test_up.Up.test_small")),
             (test("test_login[battery-staple]"), test("test_login[{secret:PASSPHRASE}]")),
+            (test("test_date[Europe/Berlin]"), test("test_date[Europe/Berlin]")),
             (test("TestLogin/correct-horse-7"), test("TestLogin/{secret:PASSWORD}")),
             (topic("shop/orders.created.v2"), topic("shop/orders.created.v2")),
             (topic("orders-7f3a9c2e"), topic("orders-7f3a9c2e")),
