@@ -62,8 +62,6 @@ macro_rules! always {
 pub struct Coverage {
     /// How often each mark was reached; unreached ones are absent.
     pub marks: BTreeMap<&'static str, u64>,
-    /// Situations, and the simulated nanoseconds when each first occurred.
-    pub situations: BTreeMap<Situation, u64>,
     /// How often a fault of each kind hit a node of each role.
     pub faults: BTreeMap<(&'static str, String), u64>,
     /// Files of the machine that unedited programs ran: programs and libraries.
@@ -136,17 +134,6 @@ impl Case {
     pub fn name(&self) -> String {
         format!("{}: {}", self.row, self.column)
     }
-}
-
-/// A mark, with the active kind of fault and the node's role.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Situation {
-    /// The mark.
-    pub mark: &'static str,
-    /// The kind of fault, such as `power-loss`.
-    pub fault: Option<&'static str>,
-    /// The node's role.
-    pub role: String,
 }
 
 /// Called by [`sometimes!`](crate::sometimes).

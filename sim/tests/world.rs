@@ -427,7 +427,7 @@ fn unmarked(_: Process) -> Task {
 }
 
 #[test]
-fn a_mark_is_counted_with_the_fault_under_way_and_leaves_the_history_as_it_is() {
+fn a_mark_is_counted_and_leaves_the_history_as_it_is() {
     let slow = fault(
         5,
         10,
@@ -439,16 +439,6 @@ fn a_mark_is_counted_with_the_fault_under_way_and_leaves_the_history_as_it_is() 
     let marks = &outcome.coverage.marks;
     assert_eq!(marks.keys().copied().collect::<Vec<_>>(), ["it has ticked for long", "it ticks"]);
     assert!((18..=20).contains(&marks["it ticks"]), "{marks:?}");
-    let situation = |mark, fault| sim::coverage::Situation { mark, fault, role: "server".to_owned() };
-    let expected = [
-        situation("it has ticked for long", None),
-        situation("it ticks", None),
-        situation("it ticks", Some("clock-drift")),
-    ];
-    let situations = &outcome.coverage.situations;
-    assert_eq!(situations.keys().cloned().collect::<Vec<_>>(), expected);
-    let first_s: Vec<u64> = situations.values().map(|at_ns| at_ns / 1_000_000_000).collect();
-    assert!(first_s[1] < 2 && first_s[2] == 5, "the fault begins at 5 s: {situations:?}");
 }
 
 #[test]

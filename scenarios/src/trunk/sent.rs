@@ -5,7 +5,7 @@ use crate::runner::{LawReport, RunReport};
 use invariants::Finding;
 use invariants::books::Books;
 use invariants::outage::Outage;
-use sim::coverage::{Case, Coverage, Moment, Situation, Step};
+use sim::coverage::{Case, Coverage, Moment, Step};
 use sim::history::{Event, Fact, NodeIndex, Wire};
 use sim::plan::Plan;
 use sim::world::{CutOff, LostFile, PowerLoss};
@@ -89,13 +89,12 @@ macro_rules! by_fields {
 
 by_fields! {
     Case { table row column }
-    Coverage { statics marks situations faults files names cases moments has_threads assertions learned }
+    Coverage { statics marks faults files names cases moments has_threads assertions learned }
     Event { at_ns node fact }
     LostFile { path bytes is_gone }
     Moment { at_ns node step }
     Outage { from_ns to_ns sent failed is_over }
     PowerLoss { at_ns node files }
-    Situation { mark fault role }
 }
 
 /// Types that are sent as a run of bytes, each with the way there and back.

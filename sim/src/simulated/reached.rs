@@ -1,8 +1,8 @@
 //! Counts coverage marks in this thread's world.
 
 use super::{faults, kernel};
-use crate::coverage::{Case, Coverage, MOMENTS_MAX, Moment, Situation, Step};
-use crate::history::{NodeIndex, WORLD};
+use crate::coverage::{Case, Coverage, MOMENTS_MAX, Moment, Step};
+use crate::history::NodeIndex;
 use crate::trigger::call::CALLS;
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 #[derive(Default)]
 struct State {
     coverage: Coverage,
-    /// Active faults: index in the plan, and kind.
-    faults: Vec<(u32, &'static str)>,
+    /// The indexes in the plan of the active faults.
+    faults: Vec<u32>,
     /// The number of faults that are over.
     ended: u64,
 }
@@ -30,7 +30,7 @@ pub(crate) fn begin() {
 pub(crate) fn fault_began(index: u32, kind: &'static str, roles: BTreeSet<String>) {
     STATE.with_borrow_mut(|state| {
         let Some(state) = state else { return };
-        state.faults.push((index, kind));
+        state.faults.push(index);
         for role in roles {
             *state.coverage.faults.entry((kind, role)).or_default() += 1;
         }
@@ -41,7 +41,7 @@ pub(crate) fn fault_began(index: u32, kind: &'static str, roles: BTreeSet<String
 pub(crate) fn fault_ended(index: u32) {
     STATE.with_borrow_mut(|state| {
         if let Some(state) = state {
-            state.faults.retain(|(of, _)| *of != index);
+            state.faults.retain(|of| *of != index);
             state.ended += 1;
         }
     });
@@ -123,19 +123,8 @@ impl State {
     fn note(&mut self, mark: &'static str, node: NodeIndex) -> bool {
         *self.coverage.marks.entry(mark).or_default() += 1;
         // The kernel is borrowed while a law reads an event, and a law is on no node.
-        let here = kernel::try_with(|kernel| {
-            let role = if node == WORLD { String::new() } else { kernel.node(node).plan.role.clone() };
-            (role, kernel.event_queue.now_ns(), kernel.armed.waits_for_marks())
-        });
-        let Some((role, now_ns, is_awaited)) = here else { return false };
-        let mut kinds: Vec<_> = self.faults.iter().map(|(_, kind)| Some(*kind)).collect();
-        if kinds.is_empty() {
-            kinds.push(None);
-        }
-        let situation = |fault| Situation { mark, fault, role: role.clone() };
-        for kind in kinds {
-            self.coverage.situations.entry(situation(kind)).or_insert(now_ns);
-        }
+        let here = kernel::try_with(|kernel| (kernel.event_queue.now_ns(), kernel.armed.waits_for_marks()));
+        let Some((now_ns, is_awaited)) = here else { return false };
         if is_awaited {
             self.add_moment(now_ns, node, || Step::Mark(mark));
         }
