@@ -68,8 +68,19 @@ impl FromStr for Verdict {
     }
 }
 
+/// What waits in a backlog that wasn't cleared in time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum Backlog {
+    /// Only requests without an answer.
+    Requests,
+    /// Acknowledged jobs that aren't done, and perhaps requests too.
+    Jobs,
+}
+
 /// A violation.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Violation {
     /// When it became certain, in nanoseconds of true time.
@@ -82,6 +93,20 @@ pub struct Violation {
     pub ids: Vec<Id>,
     /// Events that show it, one per line. If truncated, the last line says so.
     pub evidence: Vec<String>,
+    /// What waits, if it is about a backlog. Both kinds have one shape.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backlog: Option<Backlog>,
+}
+
+/// How the message of a violation with several victims ends.
+const MORE_LIKE_IT: &str = " more like it";
+
+impl Violation {
+    /// The number of requests, messages or events that show it.
+    pub fn victims(&self) -> u64 {
+        let others = || self.message.strip_suffix(MORE_LIKE_IT)?.rsplit_once("; ")?.1.parse::<u64>().ok();
+        1 + others().unwrap_or(0)
+    }
 }
 
 /// A law's result before it is graded by the faults that happened.
@@ -151,10 +176,16 @@ impl Violations {
             }
             None => {
                 let (shape, ids) = (shape.to_owned(), ids.into_iter().collect());
-                let violation = Violation { at_ns, message, shape, ids, evidence };
+                let violation = Violation { at_ns, message, shape, ids, evidence, backlog: None };
                 self.0.push(Gathered { violation, victims: 1, shown: 1 });
             }
         }
+    }
+
+    /// Notes what waits in the violation of `shape`.
+    pub(crate) fn set_backlog(&mut self, shape: &str, backlog: Backlog) {
+        let own = self.0.iter_mut().filter(|one| one.violation.shape == shape);
+        own.for_each(|one| one.violation.backlog = Some(backlog));
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -170,7 +201,7 @@ impl Violations {
     pub(crate) fn into_vec(self) -> Vec<Violation> {
         let summary = |Gathered { mut violation, victims, shown }: Gathered| {
             if victims > 1 {
-                violation.message = format!("{}; {} more like it", violation.message, victims - 1);
+                violation.message = format!("{}; {}{MORE_LIKE_IT}", violation.message, victims - 1);
             }
             if victims > shown {
                 violation.evidence.push(format!("{} more are not shown", victims - shown));

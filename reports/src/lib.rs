@@ -17,12 +17,18 @@ mod compose;
 mod entry;
 pub mod exit;
 #[cfg(not(live))]
+mod finding;
+#[cfg(not(live))]
 pub mod forms;
 #[cfg(not(live))]
 mod inspect;
 #[cfg(not(live))]
 mod interrupt;
+#[cfg(not(live))]
+mod layout;
 mod log;
+#[cfg(not(any(live, hogwash_lean)))]
+mod mapping;
 #[cfg(not(live))]
 mod needs;
 mod options;

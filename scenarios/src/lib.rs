@@ -74,6 +74,8 @@ mod aims;
 pub mod assertions;
 #[cfg(not(live))]
 mod boot;
+#[cfg(not(live))]
+pub mod campaign;
 pub mod case;
 pub mod costs;
 #[cfg(not(live))]
@@ -97,6 +99,8 @@ pub mod identity;
 pub mod idle;
 pub mod incident;
 pub mod kinds;
+#[cfg(not(live))]
+mod learned;
 pub mod library;
 mod limits;
 #[doc(hidden)]
@@ -120,6 +124,7 @@ pub mod runner;
 #[cfg(not(live))]
 pub mod sandbox;
 pub mod scenario;
+pub mod scope;
 mod secrets;
 pub mod section;
 mod service;

@@ -10,6 +10,7 @@ mod ledger;
 mod settings;
 mod story;
 
+pub(crate) use accept::accepts_unjudged;
 pub use accept::{ACCEPT, check_accepted};
 pub use ledger::Ledger;
 pub use settings::{AUTO, POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, TAKE_TURNS, first_of, second_of};
@@ -190,7 +191,8 @@ impl Messages {
             return gaps;
         }
         let is_known = |topic: &&str| {
-            self.ledger.flows.contains_key(*topic) || self.unfollowed.iter().any(|(other, _)| other == topic)
+            let mut all = self.ledger.flows.keys().chain(self.unfollowed.iter().map(|(other, _)| other));
+            all.any(|other| self.accepted.is_same(other, topic))
         };
         let unknown = self.accepted.topics().filter(|topic| !is_known(topic));
         gaps.extend(unknown.map(|topic| format!("`accept-messages` names `{topic}`, which is no flow")));

@@ -16,18 +16,18 @@ mod fixes;
 pub(crate) mod init;
 mod list;
 mod opened;
-mod progress;
 mod pushes;
 pub(crate) mod record;
 mod repeat;
 pub(super) mod shards;
 
+pub(super) use choice::NoQuestion;
 pub(super) use opened::Opened;
 pub(super) use repeat::again;
 
 pub(super) use change::members::begin_with;
 
-use crate::cli::ComposeArgs;
+use crate::cli::{CampaignArgs, ComposeArgs};
 use crate::exit::Exit;
 use crate::program::Program;
 use crate::survive::{Survey, forms, kept, text};
@@ -42,11 +42,9 @@ use invariants::outcomes::Severity;
 use opened::{of_start, open};
 use render::terminal::Paint;
 use repeat::call;
-use scenarios::fuzz::Shard;
 use scenarios::sandbox::Cut;
 use sim::text::{counted, quoted};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
 use std::time::Instant;
 use survive::answer::{Answer, Outcome};
 use survive::journal::Journal;
@@ -72,7 +70,7 @@ pub struct SurviveArgs {
     #[arg(long, value_name = "WORDS")]
     pub only: Vec<String>,
     /// Check the fix of a finding, which prints this flag: ask about its cause, at the steps that the code has now
-    #[arg(long, value_name = "CAUSE")]
+    #[arg(long, value_name = "CAUSE", conflicts_with = "adopt")]
     pub check: Vec<String>,
     /// Don't make the second run that finds the lines of code of the findings
     #[arg(long)]
@@ -80,20 +78,11 @@ pub struct SurviveArgs {
     /// Also ask the questions that seldom show what others don't
     #[arg(long)]
     pub all: bool,
-    /// End after this time; the likeliest questions come first, and the same command continues
-    #[arg(long, value_name = "DURATION", value_parser = crate::cli::duration)]
-    pub time_limit: Option<u64>,
     /// The mildest severity that fails the survey: high, medium or low [default: medium]
     #[arg(long, value_name = "SEVERITY", value_parser = crate::survive::severity)]
     pub fail_on: Option<Severity>,
-    /// Record today's findings as known: write this file for `--baseline`, and don't fail for them
-    #[arg(long, value_name = "FILE", conflicts_with_all = ["baseline", "check", "shard", "list"])]
-    pub adopt: Option<PathBuf>,
-    /// Fail if a question has no answer, is undecided or isn't judged
-    #[arg(long)]
-    pub strict: bool,
     /// List the questions, and ask none; with `-v`, also their IDs
-    #[arg(long)]
+    #[arg(long, conflicts_with = "adopt")]
     pub list: bool,
     /// How many confirmed writes may be lost (recovery point) [default: the scenario's, or 0]
     #[arg(long, value_name = "WRITES")]
@@ -104,36 +93,21 @@ pub struct SurviveArgs {
     /// How long any outage may last [default: an outage counts only if a cache or replica fails]
     #[arg(long, value_name = "DURATION", value_parser = crate::cli::duration)]
     pub errors_for: Option<u64>,
-    /// Fail only for what got worse since this file was written by `--adopt` or `--json`
-    #[arg(long, value_name = "FILE")]
-    pub baseline: Option<PathBuf>,
     /// Write the findings and answers as JSON lines
     #[arg(long, value_name = "FILE")]
     pub json: Option<PathBuf>,
     /// Write a table for a pull request
     #[arg(long, value_name = "FILE")]
     pub markdown: Option<PathBuf>,
-    /// Write a JUnit file with a case for each question
-    #[arg(long, value_name = "FILE")]
-    pub junit: Option<PathBuf>,
     /// Write an HTML page
     #[arg(long, value_name = "FILE")]
     pub html: Option<PathBuf>,
-    /// Write the findings as SARIF, for code scanning
-    #[arg(long, value_name = "FILE")]
-    pub sarif: Option<PathBuf>,
-    /// Write the findings as a Code Quality report, for GitLab
-    #[arg(long, value_name = "FILE")]
-    pub code_quality: Option<PathBuf>,
     /// Judge by the rules in this file; if it doesn't exist, write what is learned there
     #[arg(long, value_name = "FILE")]
     pub rules: Option<PathBuf>,
     /// Charge the CPU time in this profile, which is measured if it doesn't exist; `none`: computing is free [default: measured]
     #[arg(long, value_name = "FILE")]
     pub costs: Option<String>,
-    /// Ask part K of N of the questions; `merge` joins the stores of all parts
-    #[arg(long, value_name = "K/N")]
-    pub shard: Option<Shard>,
     /// When workloads of manifests get stand-ins.
     #[arg(skip)]
     pub stand_ins: import::StandIns,
@@ -146,12 +120,12 @@ pub struct SurviveArgs {
     /// Change a setting of the system
     #[arg(long, value_name = "KEY=VALUE", value_parser = crate::cli::setting)]
     pub set: Vec<(String, String)>,
-    /// Runs at once [default: the number of cores]
-    #[arg(long)]
-    pub jobs: Option<usize>,
     /// Take nothing from earlier calls, and don't continue an interrupted survey
     #[arg(long)]
     pub fresh: bool,
+    /// The flags of all searches.
+    #[command(flatten)]
+    pub campaign: CampaignArgs,
     /// Flags for compose files.
     #[command(flatten)]
     pub compose: ComposeArgs,
@@ -181,7 +155,7 @@ pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit
     let only =
         story.filter(|_| given.is_empty() && !arguments.all).map(|story| vec![story.question.to_owned()]);
     let arguments = &SurviveArgs { only: only.unwrap_or(given), ..arguments.found(program)? };
-    let before = arguments.baseline.as_deref().map(read_baseline).transpose()?;
+    let before = arguments.campaign.baseline.as_deref().map(read_baseline).transpose()?;
     if let Some(from) = &arguments.from {
         if change::members::is_for(program, arguments) {
             return change::members::rehearse(program, arguments, from, before);
@@ -306,18 +280,15 @@ fn ask_rest(
     let known = all.len();
     let mut all = chosen(all, questions::possible(&system.plan, Some(&start)), arguments, before);
     first.iter().for_each(|first| first.keep_in(&mut all));
-    ensure!(
-        !all.is_empty() || arguments.only.is_empty(),
-        "no question has these words; `--list --all` shows those that are known. {}",
-        choice::families_hint()
-    );
-    let asked = share(&all, arguments.shard.unwrap_or_default());
+    ensure!(!all.is_empty() || arguments.only.is_empty(), NoQuestion);
+    let asked = share(&all, arguments.campaign.shard.unwrap_or_default());
     start.warnings.iter().filter(is_new).for_each(|warning| say(program, &format!("warning: {warning}")));
     say(program, &format!("asking {} …", counted(asked.len(), "question")));
     let journal =
         answers::resumed(program, arguments, &start, journal.with_programs(system.studied.programs()));
     let (earlier, first) = first.map(|first| (first.got.answers, first.journal)).unzip();
-    let got = answers::ask(program, system, &asked, &start, &journal, &earlier.unwrap_or_default());
+    let got =
+        answers::ask(program, arguments, system, &asked, &start, &journal, &earlier.unwrap_or_default())?;
     let journals = first.into_iter().chain([journal]).collect();
     Ok(Whole { rare: known.saturating_sub(all.len()), start, all, asked, got, journals })
 }
@@ -350,7 +321,7 @@ fn run(
     fixes::locate(program, arguments, &system, described.file.as_deref(), &mut answers);
     rehearsed.amend(program, arguments, &system, &described, &asked, &mut answers)?;
     let questions = usize::from(start.answer().is_some()) + asked.len();
-    let adopted = arguments.adopt.as_ref().map(|_| answers.clone());
+    let adopted = arguments.campaign.adopt.as_ref().map(|_| answers.clone());
     let about = About {
         before: before.map(|before| survive::released::translated(before, &all)).or(adopted),
         fail_on: arguments.fail_on,
@@ -363,7 +334,7 @@ fn run(
     let survey = Survey::of(&system.plan, &start, &answers, questions, &about, call(program));
     // A full disk takes nothing from what is printed.
     let mut unwritten = show(program, &files_of(arguments), &survey);
-    if let Some(path) = arguments.adopt.as_ref().filter(|_| unwritten.is_empty()) {
+    if let Some(path) = arguments.campaign.adopt.as_ref().filter(|_| unwritten.is_empty()) {
         let path = path.display().to_string();
         say(
             program,
@@ -374,22 +345,23 @@ fn run(
             ),
         );
     }
-    if let Some(shard) = arguments.shard {
+    if let Some(shard) = arguments.campaign.shard {
         let part = Part::new(shard, &all, system.plan.clone(), start.clone(), answers.clone(), about.clone());
         unwritten.extend(part.keep(&system.store).err());
     }
     if let Some(why) = system.unstored.get().or(got.unkept.as_ref()) {
         unwritten.push(anyhow!("not all runs and answers are stored: {why}"));
     }
-    match got.left(&system, arguments, &asked) {
-        None => journals.iter().for_each(Journal::close),
-        Some(left) => say(program, &left),
+    if got.left(&system, arguments, &asked).inspect(|left| say(program, left)).is_none()
+        || system.campaign.has_failed_fast()
+    {
+        journals.iter().for_each(Journal::close);
     }
-    if survey.is_weak() && system.stop.load(Ordering::Relaxed) {
+    if survey.is_weak() && system.campaign.is_interrupted() {
         return Ok(Exit::Interrupted);
     }
     // Other shards may have tested something.
-    let exit = judge(&survey, arguments.shard.is_none(), arguments.strict);
+    let exit = judge(&survey, arguments.campaign.shard.is_none(), arguments.campaign.strict);
     let exit = fixes::checked(exit, arguments, &asked, &answers);
     let unmatched = unmatched.iter().map(|why| anyhow!("{why}: correct it, or remove it"));
     Ok(despite(exit, unmatched.chain(got.error).chain(unwritten)))
@@ -438,9 +410,17 @@ fn show(program: &Program, files: &Files<'_>, survey: &Survey<'_>) -> Vec<anyhow
 }
 
 fn judge(survey: &Survey<'_>, is_whole: bool, is_strict: bool) -> Exit {
-    survey.changes().iter().for_each(|line| eprintln!("{line}"));
+    let books = &survey.start.books;
+    survey
+        .changes()
+        .iter()
+        .chain(&books.complaint())
+        .for_each(|line| eprintln!("{}", sim::text::harmless(line)));
     if survey.answers.iter().any(|answer| survey.fails(answer)) {
         Exit::Violation
+    } else if !survey.lost.is_empty() {
+        survey.lost.iter().for_each(|shard| eprintln!("error: {}", crate::forms::junit::lost_words(*shard)));
+        Exit::NothingRan
     } else if let Some(limit) = survey.answers.iter().find_map(|answer| answer.limit) {
         eprintln!("error: not all questions have an answer: {limit}");
         Exit::NothingRan
@@ -459,8 +439,8 @@ fn judge(survey: &Survey<'_>, is_whole: bool, is_strict: bool) -> Exit {
         eprintln!("error: no question was tested");
         Exit::NothingRan
     } else if is_strict && survey.fails_strictly() {
-        Exit::Undecided
+        Exit::Undecided.with(books)
     } else {
-        Exit::Success
+        Exit::Success.with(books)
     }
 }

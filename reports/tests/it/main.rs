@@ -7,7 +7,11 @@
 mod needs;
 
 mod batches;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod books;
 mod calc;
+#[cfg(target_os = "linux")]
+mod campaigns;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod causes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -39,6 +43,8 @@ mod excuses;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod experiments;
 mod failing_runs;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod first_contact;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod fixes;
 mod forms;

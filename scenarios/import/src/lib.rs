@@ -77,6 +77,8 @@ pub struct Selection {
     pub tests_cluster: bool,
     /// Whether the team's own messages are followed, if there is a broker and no web application.
     pub follows_messages: bool,
+    /// The roles that a run without faults has shown to be jobs.
+    pub jobs: BTreeSet<String>,
     /// The project's `hogwash.toml`. The fields above already have what it says in place of flags.
     pub file: Option<ProjectFile>,
 }
@@ -125,6 +127,19 @@ pub struct Project {
     pub notes: Vec<String>,
     /// Why the application can't run, if what is left serves no users.
     pub missing_application: Option<String>,
+}
+
+/// Who puts a system to work.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Load {
+    /// Users send requests to an application.
+    Requests,
+    /// The team's own producers send messages.
+    Messages,
+    /// Built-in clients use known servers.
+    Clients,
+    /// An adapter, a harness or a scenario says what is done.
+    Own,
 }
 
 /// Whether `path` is a compose file, or a folder with one.
@@ -225,6 +240,21 @@ impl Project {
             missing_application,
         };
         clusters::arrange(driven::arranged(project)?, arguments)
+    }
+
+    /// Who puts it to work.
+    pub fn load(&self) -> Load {
+        match () {
+            () if self.driven.is_some() => Load::Own,
+            () if !self.is_without_http() => Load::Requests,
+            () if self.pipeline.is_some() => Load::Messages,
+            () => Load::Clients,
+        }
+    }
+
+    /// Whether all its services are known products, and none is the team's own.
+    pub fn has_only_products(&self) -> bool {
+        self.services.iter().chain(&self.left_out).all(|service| service.known().is_some())
     }
 
     /// Whether built-in clients use its servers.
@@ -413,6 +443,10 @@ fn complete(
         file.check(containers, cluster.is_some())?;
     }
     let replaced = arguments.file.as_ref().map(|file| file.add_services(containers));
+    for job in containers.iter_mut().filter(|one| arguments.jobs.contains(&service::role(&one.name))) {
+        job.deployment.own.retain(|(key, _)| key != sim::description::ONCE);
+        job.deployment.own.push((sim::description::ONCE.to_owned(), "true".to_owned()));
+    }
     let may_guess = cluster.is_none() && !driven::builds_adapter(containers, workload, path);
     own_images::add_builds(containers, may_guess.then_some(path), arguments, notes)?;
     containers.iter_mut().filter(|_| cluster.is_none()).for_each(clusters::recognize);

@@ -122,7 +122,9 @@ pub fn merge(stores: &[Store], batch: Option<&str>, partial: bool) -> Result<Mer
         return Err(MergeError::Missing { missing, runs: whole, shards: shards.collect() });
     }
     let programs: BTreeSet<String> = by_part.values().map(|journal| journal.header.program.clone()).collect();
-    let summary = tally.summary(Duration::from_nanos(wall_ns), false, false);
+    let lost = shards.iter().filter(|(_, there, runs)| *there == 0 && *runs > 0);
+    let lost_shards = lost.map(|(shard, ..)| *shard).collect();
+    let summary = Summary { lost_shards, ..tally.summary(Duration::from_nanos(wall_ns), false, false) };
     Ok(Merged { summary, shards, missing, builds_differ: programs.len() > 1 })
 }
 
@@ -144,7 +146,7 @@ pub(super) fn check_alike(all: &[(Shard, Vec<identity::Input>)]) -> Result<(), M
     Ok(())
 }
 
-/// What [`results`] knows besides the runs.
+/// What [`outcomes`] knows besides the runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Results {
@@ -161,18 +163,7 @@ const UNTRIED_MAX: usize = 10_000;
 
 /// Calls `each` for all runs of the batch whose name begins with `batch`, or of the only batch, shard by
 /// shard. If `batch` is the whole name of one shard, runs of others don't count as untried.
-///
-/// # Errors
-/// If there is no such batch.
-pub fn results(
-    stores: &[Store],
-    batch: Option<&str>,
-    each: &mut dyn FnMut(&Run, &RunResult),
-) -> Result<Results, MergeError> {
-    outcomes(stores, batch, &mut |run, result, _| each(run, result))
-}
-
-/// Like [`results`]. `each` also learns whether the run had faults, of which none happened.
+/// `each` also learns whether the run had faults, of which none happened.
 ///
 /// # Errors
 /// If there is no such batch.
@@ -209,18 +200,6 @@ pub fn outcomes(
     }
     let without_effect = happened.difference(&with_effect).cloned().collect();
     Ok(Results { idle: idle.difference(&happened).cloned().collect(), without_effect, untried })
-}
-
-/// Like [`results`]. Returns scenario and name of each fault that never happened.
-///
-/// # Errors
-/// If there is no such batch.
-pub fn recount(
-    stores: &[Store],
-    batch: Option<&str>,
-    each: &mut dyn FnMut(&Run, &RunResult),
-) -> Result<Vec<(String, String)>, MergeError> {
-    results(stores, batch, each).map(|results| results.idle)
 }
 
 /// The journals of the selected batch, at least one.
@@ -261,7 +240,7 @@ fn add(journal: &Left, tally: &mut Tally, wall_ns: &mut u64) -> Result<u64, Merg
     let (shard, mut done, mut damaged) = (journal.header.shard, Done::default(), None);
     journal.runs(&mut |entry| {
         let batch_index = entry.batch_index;
-        let belongs = batch_index % shard.of == shard.part - 1 && batch_index < journal.header.runs_of_all;
+        let belongs = shard.owns(batch_index) && batch_index < journal.header.runs_of_all;
         if !belongs || !done.insert(batch_index / shard.of) {
             damaged.get_or_insert(batch_index);
             return;

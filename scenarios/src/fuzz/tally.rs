@@ -4,7 +4,7 @@
 use super::causes::{Causes, Failure};
 use super::journal::Entry;
 use super::logged::{Exercised, Logs};
-use super::{Run, RunResult, has, target_name};
+use super::{Run, RunResult, Shard, has, target_name};
 use crate::expectation::Judgement;
 use crate::store::{Broken, Hits, RunSummary, StoredRun};
 use invariants::Verdict;
@@ -55,6 +55,9 @@ pub struct Summary {
     pub without_fault: u64,
     /// Laws that a scenario asks for and that none of its runs exercised: scenario with variant, and law.
     pub untested: Vec<(String, String)>,
+    /// The work that some run hasn't judged.
+    #[serde(skip_serializing_if = "invariants::books::Books::is_empty")]
+    pub books: invariants::books::Books,
     /// Runs that exceeded their budget.
     pub cut_off: u64,
     /// Those of `cut_off` that are errors of the run, and no failures of the system.
@@ -95,6 +98,9 @@ pub struct Summary {
     pub wall_ns: u64,
     /// Runs whose result couldn't be computed or stored. The same command tries them again.
     pub lost: u64,
+    /// The shards of a merge that had runs to make, and have left no result.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lost_shards: Vec<Shard>,
     /// Finished runs whose result couldn't be stored. Not in files.
     #[serde(skip)]
     pub unwritten: Vec<(Run, RunResult)>,
@@ -102,6 +108,9 @@ pub struct Summary {
     pub interrupted: bool,
     /// Whether it hit its time limit.
     pub timed_out: bool,
+    /// Whether a result [was enough](super::Events::is_enough) to end it. Not in files.
+    #[serde(skip)]
+    pub failed_fast: bool,
 }
 
 #[derive(Default)]
@@ -238,6 +247,7 @@ impl Tally {
                 None => *summary.marks.entry(mark.clone()).or_default() += 1,
             }
         }
+        summary.books.add_gaps(&run_summary.books);
         summary.cases.extend(run_summary.cases.iter().cloned());
         let faults = summary.faults.entry(run.scenario.clone()).or_default();
         for (kind, roles) in &run_summary.faults {

@@ -1,6 +1,8 @@
 //! What a team accepts for its flows, such as `doubled orders`.
 
+use crate::books::{Subject, UNJUDGED};
 use sim::plan::Plan;
+use sim::secrets::Mask;
 
 /// The setting with those lines.
 pub const ACCEPT: &str = "workload.accept-messages";
@@ -32,7 +34,13 @@ impl Harm {
     }
 }
 
-pub(super) struct Accepted(Vec<(Harm, String)>);
+#[derive(Default)]
+pub(super) struct Accepted {
+    harms: Vec<(Harm, String)>,
+    /// The setting for all laws, which accepts any gap in the books.
+    general: crate::accepted::Accepted,
+    mask: Mask,
+}
 
 fn parse(text: &str) -> Result<Accepted, String> {
     let entry = |entry: &str| {
@@ -46,7 +54,8 @@ fn parse(text: &str) -> Result<Accepted, String> {
         )
     };
     let entries = text.split([',', '\n']).map(str::trim).filter(|entry| !entry.is_empty());
-    entries.map(|text| entry(text).ok_or_else(|| wrong(text))).collect::<Result<_, _>>().map(Accepted)
+    let harms = entries.map(|text| entry(text).ok_or_else(|| wrong(text))).collect::<Result<_, _>>()?;
+    Ok(Accepted { harms, ..Accepted::default() })
 }
 
 /// Checks a value of [`ACCEPT`].
@@ -57,18 +66,32 @@ pub fn check_accepted(text: &str) -> Result<(), String> {
     parse(text).map(drop)
 }
 
+/// Whether `plan` accepts that the messages of `topic` aren't judged, in either of its settings.
+pub(crate) fn accepts_unjudged(plan: &Plan, topic: &str) -> bool {
+    Accepted::of(plan).has(Harm::Unjudged, topic)
+}
+
 impl Accepted {
     pub(super) fn of(plan: &Plan) -> Self {
-        plan.settings.get(ACCEPT).and_then(|text| parse(text).ok()).unwrap_or(Self(Vec::new()))
+        let own = plan.settings.get(ACCEPT).and_then(|text| parse(text).ok()).unwrap_or_default();
+        Self { general: crate::accepted::Accepted::of(plan), mask: Mask::of(&plan.secrets), ..own }
+    }
+
+    /// Whether these are one topic. The plan or the history may have a reference to a secret in its name.
+    pub(super) fn is_same(&self, one: &str, other: &str) -> bool {
+        one == other || self.mask.reveal(one) == self.mask.reveal(other)
     }
 
     pub(super) fn has(&self, harm: Harm, topic: &str) -> bool {
         let is_loss = matches!(harm, Harm::Unconfirmed | Harm::BrokerLoss);
-        self.0.iter().any(|(own, name)| name == topic && (*own == harm || is_loss && *own == Harm::Lost))
+        let covers = |own: Harm| own == harm || is_loss && own == Harm::Lost;
+        self.harms.iter().any(|(own, name)| covers(*own) && self.is_same(name, topic))
+            || harm == Harm::Unjudged
+                && self.general.has(UNJUDGED, &Subject::Topic(topic.to_owned()).to_string())
     }
 
     pub(super) fn topics(&self) -> impl Iterator<Item = &str> {
-        self.0.iter().map(|(_, topic)| topic.as_str())
+        self.harms.iter().map(|(_, topic)| topic.as_str())
     }
 }
 
@@ -78,7 +101,9 @@ mod tests {
 
     #[test]
     fn a_line_accepts_one_harm_for_one_topic() {
-        let accepted = parse("doubled orders, lost clicks\nbroker-loss mails").unwrap();
+        let mut accepted = parse("doubled orders, lost clicks\nbroker-loss mails, lost of.4f9Kq2Zx").unwrap();
+        accepted.mask.add("TENANT", "4f9Kq2Zx", false);
+        assert!(accepted.has(Harm::Lost, "of.{secret:TENANT}") && !accepted.has(Harm::Lost, "of.{secret:B}"));
         assert!(accepted.has(Harm::Doubled, "orders") && !accepted.has(Harm::Lost, "orders"));
         assert!(accepted.has(Harm::BrokerLoss, "clicks") && !accepted.has(Harm::Doubled, "clicks"));
         assert!(accepted.has(Harm::BrokerLoss, "mails") && !accepted.has(Harm::Lost, "mails"));

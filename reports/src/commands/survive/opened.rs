@@ -1,21 +1,21 @@
 //! Starts the system of a survey, or says why it doesn't serve.
 
-use super::{Described, SurviveArgs, call, files, progress, pushes, say, say_notes};
+use super::{Described, SurviveArgs, call, files, pushes, say, say_notes};
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::program::Program;
 use crate::survive::{builds, origins};
 use anyhow::Result;
+use scenarios::campaign::Campaign;
 use scenarios::sandbox::{Budget, Cut};
 use std::collections::BTreeSet;
+use std::io::IsTerminal;
 use std::path::Path;
 use std::sync::OnceLock;
-use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use survive::journal::Journal;
 use survive::start::{Failure, Start};
-use survive::system::Studied;
-use survive::system::System;
+use survive::system::{Pace, Studied, System};
 
 /// A system that can run.
 pub(crate) struct Opened<'a> {
@@ -30,22 +30,25 @@ pub(super) fn open<'a>(
     arguments: &SurviveArgs,
     described: Described,
 ) -> Result<Option<Opened<'a>>> {
+    let (time_limit, stop) = (
+        arguments.campaign.time_limit.map(Duration::from_nanos),
+        interrupt::flag("the answers so far follow")?,
+    );
+    // On a terminal, the line takes the place of the bar, which is drawn again.
+    let tell: fn(&str) =
+        |line| eprintln!("{}{line}", if std::io::stderr().is_terminal() { "\r\x1b[2K" } else { "" });
     let system = System {
         stack: &program.stack,
         plan: described.plan.clone(),
         store: program.store().optional(),
-        jobs: program.jobs(arguments.jobs),
+        campaign: Campaign::new(program.jobs(arguments.campaign.jobs), time_limit, stop),
         idle: BTreeSet::new(),
-        stop: interrupt::flag("the answers so far follow")?,
-        deadline: arguments
-            .time_limit
-            .and_then(|limit_ns| Instant::now().checked_add(Duration::from_nanos(limit_ns))),
         budget: program.limited(Budget { memory_bytes: u64::MAX, ..Budget::default() }),
         unstored: OnceLock::new(),
         studied: Studied::new(
             files::written(arguments).map(Path::to_owned).collect(),
             arguments.fresh,
-            progress::pace(program, arguments),
+            Pace::new(time_limit, !arguments.no_lines, (!program.common.quiet).then_some(tell)),
         ),
     };
     let opened = Opened { system, described, rehearsed: pushes::Rehearsed::default() };
@@ -91,6 +94,9 @@ impl Opened<'_> {
             };
         let Described { unbuilt, skipped, costs: (costs, is_guessed), .. } = &self.described;
         start.warnings.extend(builds::warnings(unbuilt, skipped));
+        if self.described.is_imported {
+            self.system.account(&mut start, &self.described.plan, self.described.is_aimed);
+        }
         self.system.charge(&mut start, costs.clone(), *is_guessed, journal).map_err(of_start)?;
         Ok(Ok(start))
     }
@@ -111,7 +117,7 @@ impl Opened<'_> {
 
     /// The exit code if it is stopped before its first question.
     pub(super) fn stopped(&self) -> Exit {
-        if self.system.stop.load(Ordering::Relaxed) {
+        if self.system.campaign.is_interrupted() {
             return Exit::Interrupted;
         }
         eprintln!(

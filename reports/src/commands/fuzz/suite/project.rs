@@ -1,11 +1,14 @@
 //! The project around a test program, and what its tests get of their caller.
 //!
-//! A scenario has no path of this checkout, and only the variables that matter, so it gives the same runs in any other.
+//! A scenario has no path of this checkout. It has the values of a few variables, and of the others only the names.
 
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use sim::fault::stalls::Frame;
+use sim::history::Fact;
+use sim::secrets::{Mask, is_harmless, is_setting, reference};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::{Component, Path, PathBuf};
+use std::sync::LazyLock;
 
 /// Files that mark the top of a project outside a repository.
 const MANIFESTS: [&str; 6] = ["Cargo.toml", "go.mod", "go.work", "package.json", "pom.xml", "pyproject.toml"];
@@ -23,9 +26,10 @@ const LIBRARIES: [&str; 4] = ["node_modules", "site-packages", "target", "vendor
 const OF_RUNTIMES: &str = "ASAN_OPTIONS CLASSPATH GODEBUG GOGC GOMAXPROCS GOMEMLIMIT GORACE GOTRACEBACK JAVA_TOOL_OPTIONS \
     LD_LIBRARY_PATH LSAN_OPTIONS NODE_ENV NODE_OPTIONS NODE_PATH PYTEST_ADDOPTS PYTEST_DISABLE_PLUGIN_AUTOLOAD PYTEST_PLUGINS \
     PYTHONHASHSEED PYTHONPATH PYTHONWARNINGS RUST_LOG RUST_MIN_STACK RUST_TEST_THREADS TSAN_OPTIONS UBSAN_OPTIONS";
-/// Those that describe the caller's machine and shell. The simulation has its own.
-const OF_MACHINE: &str =
-    "_ HOME HOSTNAME LANG LC_ALL LOGNAME NO_COLOR OLDPWD PATH PWD SHELL SHLVL TERM TMPDIR TZ USER";
+/// Those that say where the caller and its files are. The simulation has its own.
+pub(super) const OF_SIMULATION: [&str; 7] = ["_", "HOME", "OLDPWD", "PATH", "PWD", "SHLVL", "TMPDIR"];
+/// Those that describe the caller's machine. Sources have such words by chance.
+const OF_MACHINE: &str = "HOSTNAME LANG LC_ALL LOGNAME NO_COLOR SHELL TERM TZ USER";
 
 /// The folder that holds the tests.
 pub(super) struct Project {
@@ -34,10 +38,10 @@ pub(super) struct Project {
     pub(super) top: Option<(PathBuf, usize)>,
     /// The names of its source files.
     sources: BTreeSet<String>,
-    /// The caller's variables that tests get: those that the sources name, and those of runtimes.
+    /// The caller's variables that the sources name, and those of runtimes. A command that repeats a run sets them.
     pub(super) variables: BTreeMap<String, String>,
-    /// The names of the others.
-    pub(super) withheld: Vec<String>,
+    /// The names of the others. Tests get them too, but no file has their values.
+    pub(super) others: Vec<String>,
 }
 
 /// The source files at and below `top`, the upper ones first.
@@ -62,6 +66,18 @@ fn source_files(top: &Path) -> Vec<PathBuf> {
     files
 }
 
+/// The caller's variables that tests get.
+fn shell_variables() -> Result<BTreeMap<String, String>> {
+    let mut all = BTreeMap::new();
+    for (name, value) in std::env::vars_os().filter(|(name, _)| OF_SIMULATION.iter().all(|own| name != own)) {
+        let Some((name, value)) = name.to_str().zip(value.to_str()) else {
+            bail!("the variable `{}` isn't UTF-8, so tests can't get it: unset it", name.display())
+        };
+        all.insert(name.to_owned(), value.to_owned());
+    }
+    Ok(all)
+}
+
 impl Project {
     /// The one around the current folder. It has all that the relative paths among `words` lead to.
     pub(super) fn around(words: &[String]) -> Result<Self> {
@@ -74,10 +90,10 @@ impl Project {
             .map(|top| (top.to_owned(), depth));
         let files = top.as_ref().map(|(top, _)| source_files(top)).unwrap_or_default();
         let is_in = |list: &str, name: &str| list.split_whitespace().any(|known| known == name);
-        let all = std::env::vars_os()
-            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+        let (of_machine, all): (BTreeMap<_, _>, BTreeMap<_, _>) =
+            shell_variables()?.into_iter().partition(|(name, _)| is_in(OF_MACHINE, name));
         let (mut variables, mut others): (BTreeMap<_, _>, BTreeMap<_, _>) =
-            all.filter(|(name, _)| !is_in(OF_MACHINE, name)).partition(|(name, _)| is_in(OF_RUNTIMES, name));
+            all.into_iter().partition(|(name, _)| is_in(OF_RUNTIMES, name));
         let is_script = |path: &PathBuf| {
             path.metadata().is_ok_and(|file| file.is_file() && file.len() <= SOURCE_BYTES_MAX)
         };
@@ -87,7 +103,13 @@ impl Project {
             variables.extend(names.filter_map(|name| others.remove_entry(name)));
         }
         let sources = files.iter().filter_map(|file| Some(file.file_name()?.to_str()?.to_owned())).collect();
-        Ok(Self { here, top, sources, variables, withheld: others.into_keys().collect() })
+        Ok(Self {
+            here,
+            top,
+            sources,
+            variables,
+            others: others.into_keys().chain(of_machine.into_keys()).collect(),
+        })
     }
 
     /// `text` with the paths into the project as its programs see them.
@@ -120,18 +142,81 @@ impl Project {
 /// Whether plans may hold the `value` of the variable `name`. Others are stored by their names.
 pub(super) fn is_public(name: &str, value: &str) -> bool {
     let has_password = value.contains('@') || sim::secrets::password_fields(value).next().is_some();
-    sim::secrets::is_harmless(name, value)
-        || !has_password && OF_RUNTIMES.split_whitespace().any(|known| known == name)
+    is_harmless(name, value) || !has_password && OF_RUNTIMES.split_whitespace().any(|known| known == name)
 }
 
-/// `text`, or a reference if it is the value of a secret variable of the caller. A build tool may pass one on.
-pub(super) fn concealed(text: &str) -> String {
-    let all =
-        std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-    let mut secrets = all.filter(|(name, value)| !value.starts_with('/') && !is_public(name, value));
-    secrets
-        .find(|(_, value)| value == text)
-        .map_or_else(|| text.to_owned(), |(name, _)| sim::secrets::reference(&name))
+/// The caller's variables that may be secrets. A shell or a build tool may have put them into a test's command or variables.
+pub(super) static PRIVATE: LazyLock<Private> = LazyLock::new(Private::of_caller);
+
+pub(super) struct Private {
+    /// By their values.
+    names: BTreeMap<String, String>,
+    /// Those that are hidden within other texts too. A setting such as `Europe/Berlin` may be there by chance.
+    mask: Mask,
+}
+
+impl Private {
+    fn of_caller() -> Self {
+        let all = std::env::vars_os()
+            .filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+        let is_name = |name: &str| name.chars().all(|letter| letter.is_alphanumeric() || letter == '_');
+        let (mut names, mut mask) = (BTreeMap::new(), Mask::default());
+        for (name, value) in BTreeMap::from_iter(all) {
+            let is_password = !is_harmless(&name, "0");
+            let is_path = value.starts_with('/') && (!is_password || Path::new(&value).exists());
+            // Cargo describes the package to its runner, and a replay lacks those variables.
+            let is_of_package = name.starts_with("CARGO_PKG_") || name == "CARGO_CRATE_NAME";
+            if !is_name(&name) || is_public(&name, &value) || is_path || is_of_package {
+                continue;
+            }
+            if !is_harmless("", &value) && (is_password || !is_setting(&value)) {
+                mask.add(&name, &value, is_password);
+            }
+            names.entry(value).or_insert(name);
+        }
+        Self { names, mask }
+    }
+
+    /// The `value` of a variable or a property, with references in place of secrets.
+    pub(super) fn conceal(&self, value: &str) -> String {
+        const SEPARATORS: [char; 7] = ['=', ':', '&', ';', '@', ',', ' '];
+        if let Some(name) = self.names.get(value) {
+            return reference(name);
+        }
+        // A plain password, such as `test`, counts only as a field's whole value, since paths have such words too.
+        let (text, mut result) = (self.mask.conceal(value), String::new());
+        for part in text.split_inclusive(SEPARATORS) {
+            let field = part.trim_end_matches(SEPARATORS);
+            let is_value = result.ends_with(['=', ':']) && !result.ends_with("{secret:");
+            match self.names.get(field).filter(|name| is_value && !is_harmless(name, "0")) {
+                Some(name) => result.extend([reference(name).as_str(), &part[field.len()..]]),
+                None => result.push_str(part),
+            }
+        }
+        result
+    }
+
+    /// The `name` of a test as histories have it: with references in place of the secrets among its parameters.
+    pub(super) fn conceal_test(&self, name: String) -> String {
+        if self.mask.conceal(&name) == name {
+            return name;
+        }
+        let mut mask = self.mask.clone();
+        mask.spare_names(&Fact::Test { name: name.clone(), step: String::new(), detail: String::new() });
+        mask.conceal(&name).into_owned()
+    }
+
+    /// A `word` of a command, such as `-Dname=value`, with references in place of secrets. The path of a file stays.
+    pub(super) fn conceal_word(&self, word: &str) -> String {
+        if Path::new(word).exists() {
+            return word.to_owned();
+        }
+        let word = self.mask.conceal(word);
+        match word.split_once('=') {
+            Some((name, value)) => format!("{name}={}", self.conceal(value)),
+            None => word.into_owned(),
+        }
+    }
 }
 
 /// The caller's line of `/etc/passwd`, unless that is root.
@@ -150,7 +235,7 @@ pub(super) fn account() -> Option<String> {
     ))
 }
 
-/// `command` with relative paths in place of those into the project.
+/// `command` with relative paths in place of those into the project, and with references in place of secrets.
 pub(in crate::commands::fuzz) fn portable(command: &[String]) -> Vec<String> {
     let here = std::env::current_dir().unwrap_or_default();
     let above =
@@ -167,7 +252,7 @@ pub(in crate::commands::fuzz) fn portable(command: &[String]) -> Vec<String> {
             || word.split_once('=').and_then(|(flag, path)| Some(format!("{flag}={}", relative(path)?)));
         relative(word).or_else(of_flag).unwrap_or_else(|| word.clone())
     };
-    command.iter().map(word).collect()
+    command.iter().map(word).map(|word| PRIVATE.conceal_word(&word)).collect()
 }
 
 /// How many folders above `here` the top of the project is. It has all that the relative paths among `words` lead to.
