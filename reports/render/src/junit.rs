@@ -169,6 +169,25 @@ pub fn document(name: &str, suite: Suite, cases: &[Case]) -> String {
     String::from_utf8(bytes).expect("only text was written")
 }
 
+/// One file with the suites of two that [`write()`] has written. `None` if either is something else.
+pub fn joined(first: &str, second: &str) -> Option<String> {
+    // Markup within names and texts is escaped, so these are the root's own tags.
+    let parts = |file: &str| {
+        let (head, suites) = file.split_once("<testsuites ")?.1.split_once(">\n")?;
+        let number =
+            |name: &str| head.split_once(&format!(" {name}=\""))?.1.split('"').next().map(str::to_owned);
+        let count = |name: &str| number(name)?.parse().ok();
+        let (tests, failures, errors) = (count("tests")?, count("failures")?, count("errors")?);
+        let counts = Counts { tests, failures, errors, skipped: 0, seconds: number("time")?.parse().ok()? };
+        Some((counts, suites.strip_suffix("</testsuites>\n")?.to_owned()))
+    };
+    let ((counts, suites), (more, further)) = (parts(first)?, parts(second)?);
+    let head = attributes("hogwash", counts.and(more));
+    Some(format!(
+        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites {head}>\n{suites}{further}</testsuites>\n"
+    ))
+}
+
 fn attributes(name: &str, Counts { tests, failures, errors, seconds, .. }: Counts) -> String {
     let mut escaped = Markup::default();
     escaped.text(name);

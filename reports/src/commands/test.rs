@@ -1,6 +1,7 @@
 //! `hogwash test`: finds out what a system is, and runs each strategy that fits it.
 #![expect(clippy::disallowed_types, reason = "people wait in real time")]
 
+mod files;
 mod strategy;
 mod verdict;
 
@@ -11,7 +12,7 @@ use crate::cli::{CampaignArgs, ComposeArgs, FuzzArgs};
 use crate::entry::Entry;
 use crate::exit::Exit;
 use crate::program::Program;
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Args;
 use scenarios::fuzz::Summary;
 use scenarios::scope::{self, FaultClass};
@@ -36,9 +37,6 @@ pub struct TestArgs {
     /// Inject only these kinds of fault: partitions, crashes, power, disks, clocks, poison or config, with commas between them
     #[arg(long, value_name = "KINDS", value_delimiter = ',', conflicts_with_all = ["program", "from"])]
     pub faults: Vec<FaultClass>,
-    /// Start no further run after this time, and sweep until then [default: a fixed amount of work]
-    #[arg(long, value_name = "DURATION", value_parser = crate::cli::duration)]
-    pub time_limit: Option<u64>,
     /// The command that runs your tests, such as `go test ./...`, `cargo test`, `pytest`, `mvn test` or `node --test`
     #[arg(last = true, value_name = "COMMAND")]
     pub program: Vec<String>,
@@ -51,12 +49,9 @@ pub struct TestArgs {
     /// Change a setting of the system
     #[arg(long, value_name = "KEY=VALUE", value_parser = crate::cli::setting)]
     pub set: Vec<(String, String)>,
-    /// Fail (exit 5) if runs or questions were left out or undecided, apart from those of the sweep
-    #[arg(long)]
-    pub strict: bool,
-    /// Runs at once [default: the number of cores]
-    #[arg(long)]
-    pub jobs: Option<usize>,
+    /// The flags of all strategies.
+    #[command(flatten)]
+    pub campaign: CampaignArgs,
     /// Flags for compose files.
     #[command(flatten)]
     pub compose: ComposeArgs,
@@ -81,7 +76,8 @@ pub(crate) fn test(program: &Program, arguments: &TestArgs) -> Result<Exit> {
     // A build may have taken all the time.
     test.begun = Instant::now();
     let wanted = Vec::from_iter(BTreeSet::from_iter(arguments.faults.iter().copied()));
-    let strategies = subject.strategies(&wanted);
+    let strategies = fitted(subject.strategies(&wanted), &arguments.campaign)?;
+    let mut files = files::File::all(&arguments.campaign);
     test.announce(subject, &strategies);
     let mut verdict = Verdict { wanted, ..Verdict::default() };
     for (index, strategy) in strategies.iter().enumerate() {
@@ -99,6 +95,9 @@ pub(crate) fn test(program: &Program, arguments: &TestArgs) -> Result<Exit> {
                 test.run(strategy, share_ns, &mut verdict.injected)?
             }
         };
+        if matches!(ended, Ended::With(_)) || !verdict.ended.is_empty() && ended == Ended::OutOfTime {
+            files.iter_mut().try_for_each(files::File::join)?;
+        }
         verdict.ended.push((strategy.clone(), ended));
     }
     match verdict.lines() {
@@ -107,6 +106,31 @@ pub(crate) fn test(program: &Program, arguments: &TestArgs) -> Result<Exit> {
         lines => println!("\n{}", lines.join("\n")),
     }
     Ok(verdict.exit())
+}
+
+/// Those of `strategies` that suit the flags. A merge joins the shards of one strategy, and a baseline has one format.
+fn fitted(mut strategies: Vec<Strategy>, flags: &CampaignArgs) -> Result<Vec<Strategy>> {
+    let is_survey = |strategy: &Strategy| matches!(strategy, Strategy::Survey(_));
+    if flags.shard.is_some() {
+        // A sweep has the faults of seeds and partitions one at a time too.
+        if strategies.iter().any(|strategy| matches!(strategy, Strategy::Sweep(_))) {
+            strategies.retain(|strategy| matches!(strategy, Strategy::Sweep(_)));
+        }
+        ensure!(
+            strategies.len() <= 1,
+            "`--shard` takes one survey: name one kind in `--faults`, or use `survive --only`"
+        );
+    }
+    if flags.baseline.is_some() || flags.adopt.is_some() {
+        if !strategies.iter().all(is_survey) {
+            strategies.retain(|strategy| !is_survey(strategy));
+        }
+        ensure!(
+            strategies.iter().filter(|strategy| is_survey(strategy)).count() <= 1,
+            "a baseline belongs to one survey: name one kind in `--faults`, or use `survive --only`"
+        );
+    }
+    Ok(strategies)
 }
 
 impl Test<'_> {
@@ -138,20 +162,21 @@ impl Test<'_> {
         };
         say(self.program, &harmless(&format!("hogwash takes {what} for {words}, and will try:")));
         for strategy in strategies {
-            let purpose = strategy.purpose(self.arguments.time_limit.is_some());
+            let purpose = strategy.purpose(self.arguments.campaign.time_limit.is_some());
             say(self.program, &format!("  {}: {purpose}", strategy.name()));
         }
     }
 
     fn time_left_ns(&self) -> Option<u64> {
         let used_ns = u64::try_from(self.begun.elapsed().as_nanos()).unwrap_or(u64::MAX);
-        self.arguments.time_limit.map(|limit_ns| limit_ns.saturating_sub(used_ns))
+        self.arguments.campaign.time_limit.map(|limit_ns| limit_ns.saturating_sub(used_ns))
     }
 
     /// Whether no strategy follows one that has `ended` so. With a time limit, the search for further failures goes on.
     fn is_last(&self, ended: Ended) -> bool {
+        let campaign = &self.arguments.campaign;
         match ended {
-            Ended::With(Exit::Violation) => self.arguments.time_limit.is_none(),
+            Ended::With(Exit::Violation) => campaign.time_limit.is_none() || campaign.fail_fast,
             Ended::With(exit) => exit != Exit::Success,
             _ => false,
         }
@@ -209,11 +234,7 @@ impl Test<'_> {
     }
 
     fn campaign(&self, time_limit: Option<u64>) -> CampaignArgs {
-        CampaignArgs {
-            time_limit,
-            strict: self.arguments.strict,
-            ..CampaignArgs::with_jobs(self.arguments.jobs)
-        }
+        CampaignArgs { time_limit, ..self.arguments.campaign.clone() }
     }
 
     fn batch(&self, classes: &[FaultClass], time_limit: Option<u64>) -> FuzzArgs {

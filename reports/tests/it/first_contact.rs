@@ -141,10 +141,15 @@ fn a_server_that_syncs_late_fails_for_power_losses_and_passes_crashes() {
     }
     let folder = Folder::with(&[("compose.yaml", &REDIS.replace("SYNC", "everysec"))]);
     folder.says("test --faults power", 1, &["FAILED"]);
-    let lines = folder.json("test --faults crashes", 0);
+    let lines = folder.json("test --faults crashes --junit all.xml", 0);
     let sweep = lines.iter().rfind(|line| line["type"] == "fuzz-finished").unwrap();
     assert_eq!(injected(&lines), ["crash"]);
     assert!((2..=30).contains(&sweep["runs"].as_u64().unwrap()), "{sweep}");
+    let junit = std::fs::read_to_string(folder.0.path().join("all.xml")).unwrap();
+    let junit = roxmltree::Document::parse(&junit).unwrap();
+    let count = |tag: &str| junit.descendants().filter(|node| node.has_tag_name(tag)).count();
+    assert!(count("testsuite") >= 2, "each strategy has a suite");
+    assert_eq!(junit.root_element().attribute("tests"), Some(&*count("testcase").to_string()));
 }
 
 #[test]

@@ -67,7 +67,7 @@ pub struct ReplayArgs {
     pub strict: bool,
 }
 
-/// The flags that `fuzz` and `survive` share.
+/// The flags that `test`, `fuzz` and `survive` share.
 #[cfg(not(live))]
 #[derive(Clone, Debug, Default, Args)]
 #[non_exhaustive]
