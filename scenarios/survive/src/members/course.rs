@@ -174,7 +174,9 @@ impl Observed {
             let mut stage = self.stage(*index, &steps[*index], [*from_ns, to_ns], (largest, report));
             if at + 1 == self.starts.len() {
                 stage.harms.extend(
-                    self.violations(report, [to_ns, u64::MAX]).map(|harm| Harm { is_late: true, ..harm }),
+                    self.violations(report, [to_ns, u64::MAX])
+                        .into_iter()
+                        .map(|harm| Harm { is_late: true, ..harm }),
                 );
             }
             stage
