@@ -1,5 +1,4 @@
 //! Keeps each failing run while it is made, so that none has to run again only to be stored.
-#![expect(clippy::disallowed_methods, reason = "the store is on the machine's disk")]
 
 use crate::error::{ScenarioError, cannot};
 use crate::store::{Partial, Store, StoredRun};

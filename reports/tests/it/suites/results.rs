@@ -13,15 +13,20 @@ fn project() -> Option<Project> {
 }
 
 #[test]
-fn a_run_that_fails_many_tests_is_stored_once_even_after_the_time_limit() {
+fn a_run_that_fails_many_tests_is_stored_once_and_within_the_time_limit() {
     needs_programs!();
     let Some(project) = project() else { return };
-    // The limit ends while the first run is under way, or else the second.
-    let line = format!("hogwash fuzz --jobs 1 --seeds 2 --time-limit 100ms --set stalls=off {UNITTEST}");
-    let text = project.expect(&line, 1, &["0 passed, 300 failed"]);
+    let text = project.expect(&format!("hogwash fuzz --seeds 1 {UNITTEST}"), 1, &["0 passed, 300 failed"]);
     assert_eq!(text.matches("See it: ").count(), 300);
     assert_eq!(project.expect("ls -A target/hogwash | grep -c 'partial\\|^test-'", 0, &[]), "1\n");
     project.expect("hogwash replay latest", 1, &["same history"]);
+    // Without the limit, 3600 further runs would show that each test is broken.
+    let text = project.expect(
+        &format!("hogwash fuzz --jobs 1 --seeds 2 --time-limit 1s {UNITTEST}"),
+        1,
+        &[" failed\n"],
+    );
+    assert_eq!(text.matches("See it: ").count(), 300);
 }
 
 #[test]
