@@ -43,7 +43,7 @@ pub(crate) fn run(program: &Program, shown: &Shown<'_>) {
     if let Some(why) = &report.unstored {
         eprintln!("error: the run isn't stored: {why}");
     }
-    if happened.only_reads && report.books().is_empty() {
+    if happened.only_reads && report.books().close().is_some() {
         eprintln!(
             "warning: clients found no way to write, so they would notice no lost data: `http-create` names one, and `pages` says that reads are enough"
         );
