@@ -26,7 +26,9 @@ impl System<'_> {
     pub fn rehearsing(&self, plan: &Plan, change: &Change) -> Self {
         // Each job repeats the upgrade, which a few chosen stages aren't worth.
         let jobs = if change.only.is_empty() { self.campaign.jobs } else { 1 };
-        Self { jobs, ..self.with_plan(change::upgrading(plan, change)) }
+        let mut system = self.with_plan(change::upgrading(plan, change));
+        system.campaign.jobs = jobs;
+        system
     }
 
     /// Makes the references and the upgrade. `on` gets a line for each step and result.
