@@ -1,5 +1,4 @@
 //! Verifies the new certificate of each changed server, as a client would that has verified the old one.
-#![expect(clippy::disallowed_methods, reason = "the certificates are files of the host")]
 
 use crate::certificates::START_S;
 use crate::{SECOND_NS, setting};
