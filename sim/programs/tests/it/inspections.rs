@@ -18,6 +18,12 @@ fn output(command: &[&str]) -> Vec<String> {
     output
 }
 
+/// A runtime may print more before `last`.
+#[track_caller]
+fn assert_ends_with(output: &[String], last: &[&str]) {
+    assert_eq!(output[output.len().saturating_sub(last.len())..], *last, "{output:?}");
+}
+
 /// Where the host has `name`; else the test is skipped.
 fn installed(name: &str) -> Option<PathBuf> {
     let path = std::env::var_os("PATH").unwrap_or_default();
@@ -76,7 +82,7 @@ fn inspections_leave_no_trace_in_go() {
     let folder = tempfile::tempdir().unwrap();
     build(folder.path(), &go, &["build", "-o", "program"], ("main.go", source));
     let output = output(&[folder.path().join("program").to_str().unwrap()]);
-    assert_eq!(output[1..], ["80000 trace/breakpoint trap <nil>", "= exited 0"]);
+    assert_ends_with(&output, &["80000 trace/breakpoint trap <nil>", "= exited 0"]);
 }
 
 #[test]
@@ -108,7 +114,7 @@ fn inspections_leave_no_trace_in_the_jvm() {
     let folder = tempfile::tempdir().unwrap();
     build(folder.path(), &javac, &[], ("Main.java", source));
     let output = output(&["java", "-cp", folder.path().to_str().unwrap(), "Main"]);
-    assert_eq!(output[output.len() - 2..], ["40", "= exited 0"]);
+    assert_ends_with(&output, &["40", "= exited 0"]);
 }
 
 #[test]
@@ -123,7 +129,7 @@ fn inspections_leave_no_trace_in_python() {
         print(time.time_ns(), len(os.listdir('/usr/bin')), subprocess.call('true'))\n\
         os.kill(os.getpid(), signal.SIGTRAP); print('sent')\n\
         signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGTRAP])";
-    assert_eq!(output(&["/usr/bin/python3", "-c", script])[1..], ["sent", "trapped", "= exited 0"]);
+    assert_ends_with(&output(&["/usr/bin/python3", "-c", script]), &["sent", "trapped", "= exited 0"]);
 }
 
 #[test]
@@ -139,7 +145,7 @@ fn inspections_leave_no_trace_in_node() {
             console.log(String(process.hrtime.bigint()), packed.length, Math.random());
             console.log(String(seen.size));
         });";
-    assert_eq!(output(&["node", "-e", script])[1..], ["100000", "= exited 0"]);
+    assert_ends_with(&output(&["node", "-e", script]), &["100000", "= exited 0"]);
 }
 
 #[test]
@@ -153,5 +159,5 @@ fn inspections_leave_no_trace_in_erlang() {
         Workers = [spawn(fun() -> Me ! lists:sum(lists:seq(1, 20000)) end) || _ <- lists:seq(1, 4)], \
         Total = lists:sum([receive Sum -> Sum end || _ <- Workers]), \
         io:format(\"~p~n~p~n\", [os:system_time(), Total]), halt().";
-    assert_eq!(output(&["erl", "-noshell", "-eval", script])[1..], ["800040000", "= exited 0"]);
+    assert_ends_with(&output(&["erl", "-noshell", "-eval", script]), &["800040000", "= exited 0"]);
 }
