@@ -29,8 +29,5 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs, found: Found) -> R
     let unwritten = show(program, &files, &survey);
     let lack =
         lack.filter(|_| !arguments.partial).map(|why| anyhow!("{why}; `--partial` merges what is there"));
-    Ok(despite(
-        judge(&survey, rollout.is_none(), arguments.campaign.strict),
-        unwritten.into_iter().chain(lack),
-    ))
+    Ok(despite(judge(&survey, rollout.is_none(), arguments.strict), unwritten.into_iter().chain(lack)))
 }
