@@ -2,16 +2,19 @@
 #![expect(clippy::disallowed_methods, reason = "the store is on the machine's disk")]
 
 use crate::error::ScenarioError;
-use crate::runner::LawReport;
 use crate::store;
+use invariants::Violation;
 use sim::history::{self, Recorder};
 use sim::secrets::Learned;
 use std::path::Path;
 use std::sync::mpsc;
 
-/// Conceals what a run has `learned` in the lines that its `laws` and its `error` quote.
-pub(crate) fn conceal_findings(learned: &Learned, laws: &mut [LawReport], error: &mut Option<String>) {
-    let violations = laws.iter_mut().flat_map(|law| &mut law.finding.violations);
+/// Conceals what a run has `learned` in the lines that its `violations` and its `error` quote.
+pub(crate) fn conceal_findings<'a>(
+    learned: &Learned,
+    violations: impl Iterator<Item = &'a mut Violation>,
+    error: &'a mut Option<String>,
+) {
     let texts = violations.flat_map(|one| one.evidence.iter_mut().chain([&mut one.message, &mut one.shape]));
     let mut texts = texts.chain(error).peekable();
     let Some(mask) = texts.peek().and_then(|_| learned.mask()) else { return };

@@ -320,7 +320,8 @@ impl Watching {
         }
         let is_error = error.is_some();
         let mut nothing_served = error.or_else(|| laws.iter().any(LawReport::serves_nobody).then_some(why));
-        crate::learned::conceal_findings(&coverage.learned, &mut laws, &mut nothing_served);
+        let violations = laws.iter_mut().flat_map(|law| &mut law.finding.violations);
+        crate::learned::conceal_findings(&coverage.learned, violations, &mut nothing_served);
         RunReport {
             plan: plan.clone(),
             digest: outcome.digest.clone(),
