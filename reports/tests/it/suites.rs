@@ -1,5 +1,6 @@
 //! `fuzz -- COMMAND` gives each test of a project a verdict, a cause and a command. The suites are model-made.
 #![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
+#![expect(clippy::disallowed_methods, reason = "projects are files")]
 
 mod builds;
 mod results;
