@@ -117,6 +117,8 @@ for line in sys.stdin:
             answer: object = {"ok": os.environ.get("OFFERS", "").split() or list(RIGHT)}
         else:
             db = db or Redis(*address)
+            if BUG.endswith(":restart"):
+                has_restarted(db)  # The first call notes the first run.
             answer = {"ok": operations[request["op"]](db, request)}
     except ValueError as error:
         answer, db = {"failed": str(error)}, None

@@ -51,7 +51,7 @@ fn probes(settings: &Settings) -> Vec<[Value; 2]> {
         steps::keys(write)
     };
     let probe = |(number, stem): (usize, &String)| {
-        let (key, list) = (format!("{stem}-{number}"), FIRST_LIST + number);
+        let (key, list) = (format!("{stem}-probe{number}"), FIRST_LIST + number);
         let read = json!({"op": read, "key": key, "local": true});
         match write {
             "transact" => [
