@@ -21,7 +21,7 @@ impl Place {
     /// `None` if the host lacks `program`.
     fn for_program(program: &str, files: &[(&str, &str)]) -> Option<Self> {
         if Command::new(program).arg("--version").output().is_err() {
-            crate::skip::skip(&format!("the host lacks {program}"));
+            crate::skip::skip(format!("the host lacks {program}"));
             return None;
         }
         let folder = tempfile::tempdir().unwrap();

@@ -9,6 +9,7 @@
 //!
 //! Before and after the rollout, the clients also send values of many sizes.
 
+mod amounts;
 mod books;
 mod certificates;
 mod course;

@@ -66,7 +66,6 @@ pub(super) fn rehearse(
     before: Option<Vec<Answer>>,
 ) -> Result<Exit> {
     let versions = read(program, arguments, from)?;
-    members::check_settings(&versions.new.plan)?;
     let begun = Instant::now();
     let (outline, has_other_files) = (whole_outline(&versions, arguments, from), versions.has_other_files());
     let Versions { origin, new, comparison, checkout, flags, scope, is_adoption, .. } = versions;

@@ -1,5 +1,6 @@
 //! What one run of a rollout shows in each of its stages. A stage lasts from one step of the operator until the next.
 
+use super::amounts::exceeds;
 use super::routes::{Route, Traffic};
 use crate::SECOND_NS;
 use crate::answer::seconds;
@@ -47,11 +48,6 @@ impl Kind {
     pub(super) fn needs_control(&self) -> bool {
         !matches!(self, Self::Size | Self::Certificate | Self::Effects(_))
     }
-}
-
-/// Whether the `new` amount of some harm is more than chance could make of the `old` one.
-pub(super) fn exceeds(new: u64, old: u64) -> bool {
-    new > if old == 0 { 0 } else { 2 * old + TELLING }
 }
 
 #[derive(Clone, Debug)]

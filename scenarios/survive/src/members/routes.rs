@@ -1,7 +1,7 @@
 //! How far a rollout's run could follow the team's own messages. It learns their routes from the old version, so a new
 //! version may send messages that get no tally, and those would count as sound.
 
-use super::course::exceeds;
+use super::amounts::exceeds;
 use invariants::messages;
 use sim::history::{Event, Fact, Hop};
 use std::collections::{BTreeMap, BTreeSet};

@@ -19,7 +19,7 @@ use sim::plan::Plan;
 use std::path::Path;
 use std::time::Instant;
 use survive::answer::Answer;
-use survive::members::{ACCEPT, Rehearsal, Stopped, Verdict};
+use survive::members::{Rehearsal, Stopped, Verdict};
 use survive::shards::About;
 use survive::start::Start;
 
@@ -60,16 +60,6 @@ fn check_flags(SurviveArgs { only, check, campaign, dump, rules, .. }: &SurviveA
         }
         None => Ok(()),
     }
-}
-
-/// Refuses the setting that the rehearsal of an application would ignore.
-pub(super) fn check_settings(plan: &Plan) -> Result<()> {
-    let is_unset = plan.settings.get(ACCEPT).is_none_or(String::is_empty);
-    ensure!(
-        is_unset,
-        "`{ACCEPT}` is for a cluster or a pipeline: an application has `accept` lines in its rules file"
-    );
-    Ok(())
 }
 
 /// Both versions compared, the new one's description, and the checkout that has the old one's files.

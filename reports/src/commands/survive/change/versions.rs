@@ -268,6 +268,10 @@ pub(super) fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Re
     check_ambiguity(system, from)?;
     let charts = &Charts::default();
     let [mut old, mut new] = describe_both(program, [&earlier, arguments], charts)?;
+    ensure!(
+        new.plan.settings.get(survive::members::ACCEPT).is_none_or(String::is_empty),
+        "`accept-changes` is for a cluster or a pipeline: an application has `accept` lines in its rules file"
+    );
     let dump = arguments.dump.as_deref().map(scenarios::dump::DumpFile::read);
     let dump = dump.transpose().map_err(anyhow::Error::msg)?;
     if let Some(checkout) = &checkout {
