@@ -20,7 +20,7 @@ pub struct ComposeArgs {
     #[arg(long, value_name = "SERVICE=PATH", value_parser = service_and_path)]
     pub dockerfile: Vec<(String, PathBuf)>,
     /// Merge this compose file into the first, in place of its override file; for a chart a values file, for manifests a patch
-    #[arg(short = 'f', long = "file", value_name = "FILE")]
+    #[arg(id = "file_to_merge", short = 'f', long = "file", value_name = "FILE")]
     pub files: Vec<PathBuf>,
     /// Add the services of this profile
     #[arg(long, value_name = "PROFILE")]
