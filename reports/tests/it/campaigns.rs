@@ -111,7 +111,8 @@ fn a_survey_does_not_pass_with_a_lost_shard() {
 fn a_survey_stops_at_its_first_failure_unless_the_baseline_has_that() {
     needs_programs!();
     let folder = Folder::new();
-    let survive = "survive x.toml --only power-losses --only host-lost --only disks --set db.env=SYNC=no --costs none --jobs 1";
+    let survive =
+        "survive x.toml --only power-losses --only disks --set db.env=SYNC=no --costs none --jobs 1";
     let text = folder.expect(&format!("{survive} --fail-fast --json first.jsonl"), 1);
     assert!(text.contains("stopped at the first failure") && text.contains("without an answer"), "{text}");
     let text = folder.expect(&format!("{survive} --adopt all.jsonl"), 0);

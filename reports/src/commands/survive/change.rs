@@ -124,12 +124,8 @@ pub(super) fn rehearse(
     let survey = Survey::of(&opened.described.plan, &start, &answers, answers.len(), &about, call(program))
         .with(&rollout);
     let mut unwritten = show(program, &files::files_of(arguments), &survey);
-    unwritten.extend(
-        arguments
-            .campaign
-            .shard
-            .and_then(|shard| keep(shard, system, &whole, (&start, &answers, &about)).err()),
-    );
+    let shard = arguments.campaign.shard;
+    unwritten.extend(shard.and_then(|shard| keep(shard, system, &whole, (&start, &answers, &about)).err()));
     let is_left =
         left.inspect(|left| say(program, left)).is_some() || system.is_late() || system.is_stopped();
     if !is_left || system.campaign.has_failed_fast() {
