@@ -27,6 +27,8 @@ mod interrupt;
 #[cfg(not(live))]
 mod layout;
 mod log;
+#[cfg(not(live))]
+mod lost;
 #[cfg(not(any(live, hogwash_lean)))]
 mod mapping;
 #[cfg(not(live))]

@@ -157,6 +157,10 @@ pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit
     let arguments = &SurviveArgs { only: only.unwrap_or(given), ..arguments.found(program)? };
     let before = arguments.campaign.baseline.as_deref().map(read_baseline).transpose()?;
     if let Some(from) = &arguments.from {
+        ensure!(
+            before.is_none() || !arguments.campaign.fail_fast,
+            "a baseline is compared only with a whole rehearsal: leave out `--fail-fast`"
+        );
         if change::members::is_for(program, arguments) {
             return change::members::rehearse(program, arguments, from, before);
         }
@@ -419,7 +423,7 @@ fn judge(survey: &Survey<'_>, is_whole: bool, is_strict: bool) -> Exit {
     if survey.answers.iter().any(|answer| survey.fails(answer)) {
         Exit::Violation
     } else if !survey.lost.is_empty() {
-        survey.lost.iter().for_each(|shard| eprintln!("error: {}", crate::forms::junit::lost_words(*shard)));
+        survey.lost.iter().for_each(|shard| eprintln!("error: {}", crate::lost::words(*shard)));
         Exit::NothingRan
     } else if let Some(limit) = survey.answers.iter().find_map(|answer| answer.limit) {
         eprintln!("error: not all questions have an answer: {limit}");

@@ -4,8 +4,8 @@
 mod findings;
 
 use crate::forms::github;
-use crate::forms::junit::{lost_shard, lost_words};
 use crate::forms::spool::{Spool, Text};
+use crate::lost;
 use crate::run::conclusion::listed;
 use crate::run::reproduce::{Started, is_file, quoted};
 use crate::run::words::brief;
@@ -271,7 +271,7 @@ impl<'a> Batch<'a> {
             let error = Outcome::Error(Problem::new("unreadable", why.clone()));
             (&**path, None, vec![case_without_run(path, path.clone(), error)])
         }));
-        let lost = Vec::from_iter(self.summary.lost_shards.iter().copied().map(lost_shard));
+        let lost = Vec::from_iter(self.summary.lost_shards.iter().copied().map(lost::case));
         parts.extend((!lost.is_empty()).then_some(("shards", None, lost)));
         let suites = parts.iter().map(|(name, runs, others)| {
             let suite = junit::Suite::of(name, others);
@@ -333,7 +333,7 @@ impl<'a> Batch<'a> {
         for (target, law) in &self.summary.missing {
             lines.push(format!("FAIL {}: {}", plain(target), missing(target, law)));
         }
-        lines.extend(self.summary.lost_shards.iter().map(|shard| format!("ERROR {}", lost_words(*shard))));
+        lines.extend(self.summary.lost_shards.iter().map(|shard| format!("ERROR {}", lost::words(*shard))));
         lines.iter().map(|line| harmless(line)).collect()
     }
 
@@ -363,7 +363,7 @@ impl<'a> Batch<'a> {
         });
         let unseen = self.summary.missing.iter().map(|(target, law)| (plain(target), missing(target, law)));
         let lost =
-            self.summary.lost_shards.iter().map(|shard| ("a lost shard".to_owned(), lost_words(*shard)));
+            self.summary.lost_shards.iter().map(|shard| ("a lost shard".to_owned(), lost::words(*shard)));
         unreadable.chain(unseen).chain(lost).collect()
     }
 

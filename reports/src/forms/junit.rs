@@ -10,7 +10,6 @@ use crate::run::past::PastRun;
 use invariants::{Verdict, all_laws, recovers};
 use render::junit::{self, Case, Outcome, Problem, Suite};
 use scenarios::expectation::Judgement;
-use scenarios::fuzz::Shard;
 use scenarios::store::Broken;
 use std::time::Duration;
 
@@ -33,23 +32,6 @@ pub fn xml(run: &PastRun, reproduce: &str) -> String {
         ("toolchain", summary.provenance.toolchain.clone()),
     ];
     junit::document(&run.title(), suite, &cases)
-}
-
-/// An error for a shard of a merge that has left no result.
-pub(crate) fn lost_shard(shard: Shard) -> Case {
-    let outcome = Outcome::Error(Problem::new("lost", lost_words(shard)));
-    Case {
-        class: "shards".to_owned(),
-        name: format!("shard {shard}"),
-        seconds: 0.0,
-        outcome,
-        output: String::new(),
-    }
-}
-
-/// What that means for the merge.
-pub(crate) fn lost_words(shard: Shard) -> String {
-    format!("shard {shard} has left no result, so its part isn't judged: run it again, and merge again")
 }
 
 fn case(run: &PastRun, law: &str, verdict: Verdict) -> Case {

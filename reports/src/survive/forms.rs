@@ -75,7 +75,7 @@ pub(crate) fn junit(survey: &Survey<'_>) -> String {
         )),
         ..case(&Answer::default())
     });
-    let lost = survey.lost.iter().copied().map(crate::forms::junit::lost_shard);
+    let lost = survey.lost.iter().copied().map(crate::lost::case);
     let cases: Vec<Case> = survey.answers.iter().map(case).chain(unfinished).chain(lost).collect();
     junit::document("hogwash survive", Suite::of(&survey.plan.scenario, &cases), &cases)
 }

@@ -119,6 +119,8 @@ fn a_survey_stops_at_its_first_failure_unless_the_baseline_has_that() {
     assert!(!text.contains("continuing after"), "{text}");
     let text = folder.expect(&format!("{survive} --fail-fast --baseline all.jsonl"), 0);
     assert!(!text.contains("without an answer"), "{text}");
+    let text = folder.expect("survive x.toml --from x.toml --fail-fast --baseline all.jsonl", 2);
+    assert!(text.contains("leave out `--fail-fast`"), "{text}");
 }
 
 #[test]

@@ -169,8 +169,8 @@ fn decisive(
         .map(read_baseline)
         .transpose()?;
     let before = baseline.map(|before| survive::released::translated(&before, questions));
-    // A baseline has only the results that parts add up to, and a survey may expect a stage of a bad configuration to fail.
-    let is_rollout = arguments.from.is_some() && before.is_none() && questions.iter().all(Question::is_stage);
+    // A survey may expect a stage of a bad configuration to fail.
+    let is_rollout = arguments.from.is_some() && questions.iter().all(Question::is_stage);
     let (counts, fail_on) =
         (arguments.campaign.fail_fast && (!system.studied.is_part || is_rollout), arguments.fail_on);
     Ok(move |answer: &Answer| counts && crate::survive::fails(answer, before.as_deref(), fail_on))

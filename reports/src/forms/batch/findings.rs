@@ -60,6 +60,8 @@ impl Batch<'_> {
             Some("it has ended before its last run".to_owned())
         } else if sweeps.iter().any(|swept| swept.state == State::FailsAlone) {
             Some("the system fails even without an added fault".to_owned())
+        } else if !summary.books.complaint().is_empty() {
+            Some("some of the system's work isn't judged".to_owned())
         } else if unjudged + summary.lost > 0 {
             Some(format!("{} not judged", counted(unjudged + summary.lost, "run")))
         } else {
