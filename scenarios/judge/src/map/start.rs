@@ -181,7 +181,9 @@ impl Start {
             return program.failures.clear();
         }
         // Otherwise the laws judge its end: it is a test, or it has started.
-        let must_start = matches!(program.kind, Kind::Server | Kind::Job) && !program.has_worked;
+        let is_set_up = self.work == Work::Harness && self.working_ns.is_some();
+        let must_start =
+            matches!(program.kind, Kind::Server | Kind::Job) && !program.has_worked && !is_set_up;
         if must_start && (!is_success || program.then == Then::Failure) {
             let why = exit.why.clone().unwrap_or_default();
             let failure = Unstarted { node: program.node.clone(), why, at_ns: event.at_ns };
