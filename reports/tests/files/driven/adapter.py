@@ -6,7 +6,7 @@ import socket
 import sys
 import time
 from collections.abc import Callable
-from typing import Any
+from typing import Any, NoReturn
 
 BUG = os.environ.get("BUG", "")
 SWAP = "if (redis.call('GET', KEYS[1]) or '') == ARGV[1] then redis.call('SET', KEYS[1], ARGV[2]) return 1 end return 0"
@@ -63,7 +63,7 @@ def has_restarted(db: Redis) -> bool:
     return db("ROLE")[0] == "master" and db("SET", "first-run", run, "NX", "GET") not in (None, run)
 
 
-def refuse() -> None:
+def refuse() -> NoReturn:
     raise ValueError("no more")
 
 

@@ -1,4 +1,4 @@
-"""An adapter for two shards of Redis. With `COPIES=2` each has a second node, and with `LOST` one of those lacks that key."""
+"""An adapter for two shards of Redis. Each key is on `COPIES` nodes, but the key `LOST` only on one."""
 
 import json
 import os
