@@ -150,6 +150,7 @@ impl<'a> Audit<'a> {
         }
         match work {
             Work::Flows if self.only_feeds_flows(&role.name) => Standing::Judged,
+            Work::Flows if self.may_serve_accepted_topic(&role.name) => Standing::Accepted,
             Work::Flows => Standing::NotJudged(Reason::BesideFlows),
             Work::Pages | Work::Recording => Standing::NotJudged(Reason::BesideRequests),
             _ if self.map.is_aimed => Standing::Accepted,
@@ -239,6 +240,14 @@ impl<'a> Audit<'a> {
         };
         self.map.links_of(name).all(|link| link.traffic != Traffic::Unreadable)
             && self.map.places_of(name).all(is_fed)
+    }
+
+    /// Whether it uses a broker in a readable way, and the user has accepted each topic that isn't followed.
+    fn may_serve_accepted_topic(&self, name: &str) -> bool {
+        let topics = &self.evidence.unfollowed;
+        self.map.links_of(name).map(|link| link.traffic).max() == Some(Traffic::Messages)
+            && !topics.is_empty()
+            && topics.keys().all(|topic| messages::accepts_unjudged(self.plan, topic))
     }
 
     /// Whether the ledger of messages is all that judges the work of `name`.

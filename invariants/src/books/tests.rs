@@ -129,3 +129,19 @@ fn one_run_with_a_gap_decides_a_batch_in_any_order() {
         (batch([of("a"), of("b"), Books::default()]), batch([Books::default(), of("b"), of("a")]));
     assert!(one.close().is_none() && one == other && one.gaps().count() == 1);
 }
+
+#[test]
+fn an_accepted_topic_covers_its_consumer() {
+    let of = |accepted| {
+        let map = json!({"programs": {"db": "runs", "broker": "runs", "counter": "runs"},
+            "links": [link("counter", "broker", "redis", "messages"), link("counter", "db", "redis", "writes")],
+            "places": [{"writer": "counter", "store": "db", "name": "page:*"}]});
+        let unfollowed = Fact::Unfollowed { topic: "clicks".to_owned(), reason: "no ID".to_owned() };
+        gaps(
+            &plan(map, &[("workload.client", "messages"), (crate::messages::ACCEPT, accepted)]),
+            &[unfollowed],
+        )
+        .len()
+    };
+    assert_eq!(["", "unjudged clicks"].map(of), [2, 0]);
+}
