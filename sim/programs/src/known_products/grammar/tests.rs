@@ -127,7 +127,7 @@ fn the_mark_of_a_comment_may_be_part_of_a_value() {
     let password = |image, command, path, text| {
         instance(image, command, &[(path, text)]).client().unwrap().unwrap().password
     };
-    assert_eq!(password("redis", "/r", "/r", "requirepass #a\\b"), "#a\\b");
+    assert_eq!(password("redis", "redis-server /r", "/r", "requirepass #a\\b"), "#a\\b");
     assert_eq!(
         password("rabbitmq", "", "/etc/rabbitmq/rabbitmq.conf", "default_pass = '$(WORD)#1' # 2"),
         "sesame#1"
@@ -147,7 +147,7 @@ fn a_later_setting_takes_an_earlier_one_back() {
     assert!(!nats("jetstream { sync: always }\njetstream { store_dir: /d }").syncs());
     assert!(nats("jetstream: enabled").client().is_ok());
     assert!(nats("jetstream {}\njetstream: disabled").client().is_err());
-    let redis = |text: &str| instance("redis", "/r", &[("/r", text)]);
+    let redis = |text: &str| instance("redis", "redis-server /r", &[("/r", text)]);
     assert!(
         redis("slaveof a 1\nreplicaof no one").login().is_some() && redis("slaveof a 1").login().is_none()
     );
