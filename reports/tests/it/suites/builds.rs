@@ -11,8 +11,8 @@ fn beside(fuzz: &str, meanwhile: &str) -> String {
     )
 }
 
-/// The test of `command` fails as long as `file` has the number 20, and passes with 21.
-fn belongs_to_its_build(project: &Project, command: &str, file: &str, seeds: u32) {
+/// The test of `command` fails as long as `file` has the number 20, and passes with 21. A second command prints `meanwhile`.
+fn belongs_to_its_build(project: &Project, command: &str, file: &str, seeds: u32, meanwhile: &str) {
     let [fix, undo] = ["s/20/21/", "s/21/20/"].map(|edit| format!("sed -i {edit} {file}"));
     project.expect(&format!("hogwash fuzz --seeds 1 -- {command}"), 1, &["1 failed"]);
     let run = project.expect("ls -d target/hogwash/test-*", 0, &[]);
@@ -26,10 +26,10 @@ fn belongs_to_its_build(project: &Project, command: &str, file: &str, seeds: u32
     let elsewhere = format!("cp -r . ../copy; cd ../copy; hogwash replay -q {run}; true");
     let text = project.expect(&elsewhere, 0, &["this runs an older build"]);
     assert!(!text.contains("building"), "{text}");
-    let second = format!("{fix}; hogwash fuzz --seeds 1 -- {command} || kill $own");
+    let second = format!("{fix}; hogwash fuzz --seeds 1 -- {command}");
     let line =
         format!("{undo}; {}", beside(&format!("--seeds {seeds} --set stalls=off -- {command}"), &second));
-    project.expect(&line, 1, &["1 passed", r#""errors":[]"#, r#""flaky":0"#, r#""passed":0"#]);
+    project.expect(&line, 1, &[meanwhile, r#""errors":[]"#, r#""flaky":0"#, r#""passed":0"#]);
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn a_result_of_go_belongs_to_its_build() {
     needs_programs!();
     let test = "package shop\nimport \"testing\"\nfunc TestPrice(t *testing.T) { if price := 20; price != 3*7 { t.Fatal(price) } }\n";
     let Some(project) = Project::with(&[MODULE, ("shop_test.go", test)], "go version") else { return };
-    belongs_to_its_build(&project, "go test ./...", "shop_test.go", 40);
+    belongs_to_its_build(&project, "go test ./...", "shop_test.go", 40, "1 passed");
 }
 
 #[test]
@@ -47,7 +47,7 @@ fn a_result_of_cargo_belongs_to_its_build() {
     needs_programs!();
     let files = [PACKAGE, ("src/lib.rs", "#[test]\nfn price() { assert_eq!(20, 3 * 7) }\n")];
     let Some(project) = Project::with(&files, "cargo -V") else { return };
-    belongs_to_its_build(&project, "cargo test", "src/lib.rs", 40);
+    belongs_to_its_build(&project, "cargo test", "src/lib.rs", 40, "1 passed");
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn maven_has_results_that_belong_to_their_build() {
     else {
         return;
     };
-    belongs_to_its_build(&project, "mvn test", file, 3);
+    belongs_to_its_build(&project, "mvn test", file, 3, "another command runs the classes");
 }
 
 #[test]

@@ -24,8 +24,16 @@ class Store(unittest.TestCase):
 fn shards_merge_although_their_shells_differ() {
     needs_programs!();
     let Some(project) = Project::with(&[("README", "")], "true") else { return };
-    project.expect("TASK=1 ONLY_FIRST=1 hogwash fuzz --seeds 2 --shard 1/2 --store ../a -- sleep 1", 0, &[]);
-    project.expect("TASK=2 hogwash fuzz --seeds 2 --shard 2/2 --store ../b -- sleep 1", 0, &[]);
+    project.expect(
+        "TASK=1 ONLY_FIRST=1 hogwash fuzz --seeds 2 --set stalls=off --shard 1/2 --store ../a -- sleep 1",
+        0,
+        &[],
+    );
+    project.expect(
+        "TASK=2 hogwash fuzz --seeds 2 --set stalls=off --shard 2/2 --store ../b -- sleep 1",
+        0,
+        &[],
+    );
     project.expect("hogwash merge ../a ../b", 0, &["2 runs: 0 failed"]);
 }
 

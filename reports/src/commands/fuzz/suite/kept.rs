@@ -17,20 +17,6 @@ pub(super) struct Kept {
     _lock: File,
 }
 
-/// The files below `folder`, by their paths from there.
-fn files_below(folder: &Path) -> io::Result<BTreeMap<PathBuf, PathBuf>> {
-    let mut files = BTreeMap::new();
-    for entry in folder.read_dir()? {
-        let (name, path) = entry.map(|entry| (PathBuf::from(entry.file_name()), entry.path()))?;
-        if path.is_dir() {
-            files.extend(files_below(&path)?.into_iter().map(|(below, file)| (name.join(below), file)));
-        } else {
-            files.insert(name, path);
-        }
-    }
-    Ok(files)
-}
-
 fn remove(path: &Path) {
     let _ = fs::remove_file(path).or_else(|_| fs::remove_dir_all(path));
 }
@@ -52,14 +38,6 @@ impl Kept {
             })
         };
         keep().with_context(|| format!("cannot write `{}`", builds.display()))
-    }
-
-    /// A folder in `builds` with all that `folder` has.
-    pub(super) fn folder(folder: &Path, builds: &Path) -> Result<Self> {
-        Self::files(
-            &files_below(folder).with_context(|| format!("cannot read `{}`", folder.display()))?,
-            builds,
-        )
     }
 
     /// A file beside `program`. A program may find other files by its own path.

@@ -1,14 +1,15 @@
 //! `mvn test`: takes the JVM that Surefire would fork, with its classes and properties, and gives it a launcher that reports facts.
 
 use super::capture::{Call, Capture};
-use super::kept::Kept;
 use super::unit::Unit;
 use anyhow::{Context, Result, bail, ensure};
 use scenarios::store::fingerprint;
 use sim::suite::Runner;
 use std::collections::BTreeMap;
+use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::OnceLock;
 
 /// Keeps Surefire's files, and says goodbye as a fork does in versions 2 and 3.
 const KEEP: &str = r#"for word; do
@@ -190,16 +191,24 @@ fn unit(call: &Call, built: &Path) -> Result<Option<Unit>> {
     (unit.label, unit.runner) = (call.label(), Runner::Facts);
     unit.start_as(call);
     unit.variables.insert("CLASSPATH".to_owned(), classes.join(":"));
-    for folder in list("classPathUrl").iter().filter(|path| Path::new(path).is_dir()) {
-        let builds =
-            built.join(fingerprint("built", &super::portable(std::slice::from_ref(folder)).concat()));
-        unit.mount(Kept::folder(Path::new(folder), &builds)?, folder);
-    }
     Ok(Some(unit))
+}
+
+/// Keeps other commands from building in this folder until this one ends. Tests may rely on where their classes are, so
+/// they can't run a copy.
+fn lock_project() -> Result<()> {
+    static FOLDER: OnceLock<File> = OnceLock::new();
+    let folder = File::open(".").context("the current folder cannot be read")?;
+    ensure!(
+        !matches!(FOLDER.get_or_init(|| folder).try_lock(), Err(TryLockError::WouldBlock)),
+        "another command runs the classes that Maven would replace: wait for it, or use another checkout"
+    );
+    Ok(())
 }
 
 /// The JVMs of the Maven command `command`.
 pub(super) fn units(command: &[String], built: &Path) -> Result<Vec<Unit>> {
+    lock_project()?;
     let capture = Capture::new("java", KEEP)?;
     let ours = ["--batch-mode".to_owned(), format!("-Djvm={}", capture.script)]
         .into_iter()

@@ -143,7 +143,7 @@ fn build_again(program: &Program, plan: &mut Plan, record: &Record) -> Result<Un
     let unit = super::units(command, &built)?.into_iter().find(|unit| unit.label == *label);
     let unit = unit.with_context(|| format!("`{line}` no longer has the test program `{label}`"))?;
     let scenario = unit.scenario(&project, &built).parse(&unit, program.stack.as_ref())?;
-    for name in ["run", "volumes", "folder"].map(key) {
+    for name in ["run", "folder"].map(key) {
         match scenario.settings.get(&name) {
             Some(value) => plan.settings.insert(name, value.clone()),
             None => plan.settings.remove(&name),

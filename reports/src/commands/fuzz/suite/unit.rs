@@ -48,10 +48,7 @@ pub(super) struct Unit {
     /// The `PATH`, if its build tool has added a folder.
     path: Option<String>,
     /// The index of the word that names its build, and the copy that runs in place of that.
-    copy: Option<(usize, PathBuf)>,
-    /// Folders that it finds in place of those of its build: each copy, and the original.
-    volumes: Vec<(PathBuf, String)>,
-    kept: Vec<Kept>,
+    copy: Option<(usize, PathBuf, Kept)>,
 }
 
 /// The scenario of a unit, as a file has it.
@@ -136,22 +133,10 @@ impl Unit {
             if words[0].contains('/') { std::fs::read(&words[0]).unwrap_or_default() } else { Vec::new() };
         let (runner, label) =
             (runner_of(&words, &file), words[0].rsplit('/').next().unwrap_or_default().to_owned());
-        let (variables, results, removed, passwords, volumes, kept) = Default::default();
+        let (variables, results, removed, passwords) = Default::default();
         let (folder, path, copy) = (None, None, None);
-        let mut unit = Self {
-            label,
-            runner,
-            words,
-            folder,
-            variables,
-            results,
-            removed,
-            passwords,
-            path,
-            copy,
-            volumes,
-            kept,
-        };
+        let mut unit =
+            Self { label, runner, words, folder, variables, results, removed, passwords, path, copy };
         if runner == Runner::Go {
             unit.settle_go_flags(has(&file, "test2json"));
         }
@@ -188,21 +173,14 @@ impl Unit {
         }
     }
 
-    /// Whether a build tool has made it.
+    /// Whether a build tool has made it. Only Maven's tests run without a copy.
     pub(super) fn is_built(&self) -> bool {
-        !self.kept.is_empty()
+        self.copy.is_some() || self.runner == Runner::Facts
     }
 
     /// Lets it run `file` of `kept` in place of its word `at`.
     pub(super) fn use_copy(&mut self, at: usize, file: PathBuf, kept: Kept) {
-        self.copy = Some((at, file));
-        self.kept.push(kept);
-    }
-
-    /// Lets it find `kept` at the path `folder`.
-    pub(super) fn mount(&mut self, kept: Kept, folder: &str) {
-        self.volumes.push((kept.path.clone(), folder.to_owned()));
-        self.kept.push(kept);
+        self.copy = Some((at, file, kept));
     }
 
     /// The names of the variables that its build tool sets or takes away.
@@ -268,7 +246,7 @@ impl Unit {
             fingerprint("", &format!("{start} {run}"))
         );
         let name = name.trim_start_matches('-');
-        let run = self.copy.as_ref().map_or(run, |(at, file)| {
+        let run = self.copy.as_ref().map_or(run, |(at, file, _)| {
             let file = [quoted(&project.inside(&file.to_string_lossy()))];
             escape_placeholders(&[&words[..*at], &file, &words[at + 1..]].concat().join(" "))
         });
@@ -323,10 +301,6 @@ impl Unit {
             (start != "." || self.words[0] != project.inside(&self.words[0]))
                 .then(|| format!("folder = {}", json!(start))),
         );
-        let volume =
-            |(copy, folder): &(PathBuf, String)| format!("{}:{}", copy.display(), project.inside(folder));
-        let volumes = Vec::from_iter(self.volumes.iter().map(volume));
-        lines.extend((!volumes.is_empty()).then(|| format!("volumes = {}", json!(volumes))));
         lines.push("kind = \"test\"\nonce = true\nrestart = \"never\"\ncores = 4".to_owned());
         lines.extend(variables.iter().map(|(name, value)| format!("env.{} = {}", json!(name), json!(value))));
         lines.join("\n") + "\n"
