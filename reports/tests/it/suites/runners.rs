@@ -131,11 +131,10 @@ fn each_doctest_has_the_verdict_of_rustdoc() {
     let Some(project) = Project::with(&[PACKAGE, ("src/lib.rs", &library)], "cargo -V") else { return };
     let tests = project.tests("--seeds 1 -- cargo test -- --test-threads 2");
     for (index, (.., verdict)) in cases.into_iter().enumerate() {
-        assert_eq!(
-            tests[&format!("src/lib.rs - price (line {})", 3 * index + 1)]["verdict"],
-            verdict,
-            "{tests:?}"
-        );
+        // rustdoc adds to the name of a test that it only compiles.
+        let start = format!("src/lib.rs - price (line {})", 3 * index + 1);
+        let (_, test) = tests.iter().find(|(name, _)| name.starts_with(&start)).unwrap();
+        assert_eq!(test["verdict"], verdict, "{tests:?}");
     }
     let first = "hogwash fuzz --seeds 2 --strict --test 'src/lib.rs - price (line 1)' -- cargo test --doc";
     project.expect(first, 0, &["1 test on 2 seeds: 1 passed"]);
