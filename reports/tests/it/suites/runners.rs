@@ -24,8 +24,16 @@ class Store(unittest.TestCase):
 fn shards_merge_although_their_shells_differ() {
     needs_programs!();
     let Some(project) = Project::with(&[("README", "")], "true") else { return };
-    project.expect("TASK=1 ONLY_FIRST=1 hogwash fuzz --seeds 2 --shard 1/2 --store ../a -- sleep 1", 0, &[]);
-    project.expect("TASK=2 hogwash fuzz --seeds 2 --shard 2/2 --store ../b -- sleep 1", 0, &[]);
+    project.expect(
+        "TASK=1 ONLY_FIRST=1 hogwash fuzz --seeds 2 --set stalls=off --shard 1/2 --store ../a -- sleep 1",
+        0,
+        &[],
+    );
+    project.expect(
+        "TASK=2 hogwash fuzz --seeds 2 --set stalls=off --shard 2/2 --store ../b -- sleep 1",
+        0,
+        &[],
+    );
     project.expect("hogwash merge ../a ../b", 0, &["2 runs: 0 failed"]);
 }
 
@@ -123,11 +131,10 @@ fn each_doctest_has_the_verdict_of_rustdoc() {
     let Some(project) = Project::with(&[PACKAGE, ("src/lib.rs", &library)], "cargo -V") else { return };
     let tests = project.tests("--seeds 1 -- cargo test -- --test-threads 2");
     for (index, (.., verdict)) in cases.into_iter().enumerate() {
-        assert_eq!(
-            tests[&format!("src/lib.rs - price (line {})", 3 * index + 1)]["verdict"],
-            verdict,
-            "{tests:?}"
-        );
+        // rustdoc adds to the name of a test that it only compiles.
+        let start = format!("src/lib.rs - price (line {})", 3 * index + 1);
+        let (_, test) = tests.iter().find(|(name, _)| name.starts_with(&start)).unwrap();
+        assert_eq!(test["verdict"], verdict, "{tests:?}");
     }
     let first = "hogwash fuzz --seeds 2 --strict --test 'src/lib.rs - price (line 1)' -- cargo test --doc";
     project.expect(first, 0, &["1 test on 2 seeds: 1 passed"]);
