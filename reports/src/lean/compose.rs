@@ -34,7 +34,7 @@ pub(crate) fn scenario(
 }
 
 pub(crate) fn check(program: &Program, path: &Path, flags: &ComposeArgs) -> Result<Vec<String>> {
-    scenario(program, &path.to_string_lossy(), flags, Faults::None).map(|_| Vec::new())
+    scenario(program, &path.to_string_lossy(), flags, Faults::None, &[]).map(|_| Vec::new())
 }
 
 pub(crate) fn add_lines_of_flows(

@@ -267,7 +267,6 @@ impl<'a> Tester<'a> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::store::fingerprint;
 
     fn of_delivery(shape: &str) -> Broken {
         Broken { invariant: delivery::LAW.name.to_owned(), shape: shape.to_owned(), ..Broken::default() }

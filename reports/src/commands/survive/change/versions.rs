@@ -7,6 +7,7 @@ use anyhow::{Context, Result, bail, ensure};
 use import::change::{Checkout, Comparison, Declared, Description, Diff, compare, is_revision};
 use import::{Charts, Images, ProjectFile};
 use judge::change::{AcceptLines, Change};
+use scenarios::dump::DumpFile;
 use sim::plan::Plan;
 use sim::text::harmless;
 use std::collections::BTreeSet;
@@ -272,8 +273,7 @@ pub(super) fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Re
         new.plan.settings.get(survive::members::ACCEPT).is_none_or(String::is_empty),
         "`accept-changes` is for a cluster or a pipeline: an application has `accept` lines in its rules file"
     );
-    let dump = arguments.dump.as_deref().map(scenarios::dump::DumpFile::read);
-    let dump = dump.transpose().map_err(anyhow::Error::msg)?;
+    let dump = arguments.dump.as_deref().map(DumpFile::read).transpose().map_err(anyhow::Error::msg)?;
     if let Some(checkout) = &checkout {
         checkout.redirect(&mut old.plan);
         [&mut old, &mut new].into_iter().for_each(|version| checkout.store(&mut version.plan, false));
