@@ -80,7 +80,7 @@ pub struct Start {
     /// The containers of a cluster that end, or don't get ready.
     #[serde(skip)]
     pub(crate) suspects: Suspects,
-    /// What the run that measures it has shown, until that is in the plan.
+    /// What the run that measures it has shown, until the books are made.
     #[serde(skip)]
     pub(crate) map: Map,
     /// The roles that recorded requests pass.

@@ -10,12 +10,14 @@ use sim::plan::Plan;
 use std::collections::BTreeSet;
 
 impl System<'_> {
-    /// Adds the map of `start` to the plan, and gives `start` its books. `declared` is the plan before the start, and the user
-    /// has named its client or target if it `is_aimed`.
-    pub fn account(&mut self, start: &mut Start, declared: &Plan, is_aimed: bool) {
+    /// Gives `start` the books of its map. `declared` is the plan before the start, and the user has named its client or target
+    /// if it `is_aimed`.
+    pub fn account(&self, start: &mut Start, declared: &Plan, is_aimed: bool) {
         let mut map = std::mem::take(&mut start.map);
         map.is_aimed = is_aimed;
-        map.put(&mut self.plan.settings);
+        // The plans of single questions get no map: their own books would lack what the other questions judge.
+        let mut plan = self.plan.clone();
+        map.put(&mut plan.settings);
         let workload = Workload::of(&self.plan.settings);
         let has_pages = |plan: &Plan| !setting(plan, "workload.pages").is_empty();
         let only_reads =
@@ -26,6 +28,6 @@ impl System<'_> {
             || stand_ins::replace_application(&self.plan, &start.usage);
         let judged =
             if workload.is_application() { &start.usage.roles | &start.recorded } else { BTreeSet::new() };
-        start.books = Accountant::of_survey(judged, only_reads && !are_reads_enough).books(&self.plan);
+        start.books = Accountant::of_survey(judged, only_reads && !are_reads_enough).books(&plan);
     }
 }
