@@ -1,37 +1,33 @@
 //! The grammars of configuration files, each as its product reads it: comments, quotes, includes, case and repeated settings.
 
 pub(super) mod lines;
-pub(super) mod nats;
 #[cfg(test)]
 mod tests;
 
 /// Deeper includes are taken for a cycle.
-const INCLUDES_MOST: usize = 10;
+pub(super) const INCLUDES_MOST: usize = 10;
 
 /// How the comments of a kind of file begin.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Comments {
     /// The marks that count only as a line's first sign.
-    of_lines: &'static [&'static str],
+    pub(super) of_lines: &'static [&'static str],
     /// Those that also count after a setting, outside quotes.
-    of_ends: &'static [&'static str],
+    pub(super) of_ends: &'static [&'static str],
     /// The signs beside white space after which those count. `None`: after any.
-    after: Option<&'static str>,
-    quotes: &'static str,
+    pub(super) after: Option<&'static str>,
+    pub(super) quotes: &'static str,
 }
 
 impl Comments {
     /// Those of a shell, and of YAML.
     pub(super) const SHELL: Self = Self { of_lines: &[], of_ends: &["#"], after: Some(";"), quotes: "\"'" };
-    pub(super) const NATS: Self = Self { of_ends: &["#", "//"], after: Some("{}[],;\"'"), ..Self::SHELL };
     pub(super) const NGINX: Self = Self { after: Some("{};"), ..Self::SHELL };
     pub(super) const REDIS: Self = Self { of_lines: &["#"], of_ends: &[], ..Self::SHELL };
     pub(super) const PROPERTIES: Self = Self { of_lines: &["#", "!"], ..Self::REDIS };
     pub(super) const PGBOUNCER: Self = Self { of_lines: &["#", ";"], ..Self::REDIS };
     pub(super) const MYSQL: Self = Self { of_lines: &[";"], after: None, ..Self::SHELL };
     pub(super) const POSTGRES: Self = Self { after: None, quotes: "'", ..Self::SHELL };
-    /// Its files of Erlang's terms have the other mark.
-    pub(super) const RABBITMQ: Self = Self { of_lines: &["%"], ..Self::POSTGRES };
 
     /// `line` up to its comment.
     pub(super) fn cut<'a>(&self, line: &'a str) -> &'a str {
@@ -68,13 +64,13 @@ impl Comments {
 }
 
 /// The path that `file` means by `path`, which may be relative to its folder.
-fn beside(file: &str, path: &str) -> String {
+pub(super) fn beside(file: &str, path: &str) -> String {
     let folder = std::path::Path::new(file).parent().unwrap_or(std::path::Path::new(""));
     std::path::PathBuf::from_iter(folder.join(path).components()).display().to_string()
 }
 
 /// The text between the quotes with which `text` begins, and the rest. A backslash escapes the next sign as `escaped` says.
-fn quoted(text: &str, escaped: impl Fn(char) -> Option<char>) -> (String, &str) {
+pub(super) fn quoted(text: &str, escaped: impl Fn(char) -> Option<char>) -> (String, &str) {
     let (mut signs, mut inner) = (text.chars(), String::new());
     let quote = signs.next();
     while let Some(sign) = signs.next().filter(|sign| Some(*sign) != quote) {
@@ -89,7 +85,7 @@ fn quoted(text: &str, escaped: impl Fn(char) -> Option<char>) -> (String, &str) 
 }
 
 /// What `sign` means after a backslash in C.
-fn as_in_c(sign: char) -> char {
+pub(super) fn as_in_c(sign: char) -> char {
     match sign {
         'n' => '\n',
         'r' => '\r',

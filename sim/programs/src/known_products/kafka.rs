@@ -163,7 +163,10 @@ fn for_clients(settings: &Settings) -> Option<Listener<'_>> {
         advertised.iter().copied().chain(unadvertised).filter(|one| !is_for_controllers(settings, one.name));
     let best = all.min_by_key(|one| (protocol(settings, one.name) != "PLAINTEXT", !one.is_reachable()))?;
     Some(Listener {
-        port: opened.iter().find(|one| one.name.eq_ignore_ascii_case(best.name)).map_or(best.port, |one| one.port),
+        port: opened
+            .iter()
+            .find(|one| one.name.eq_ignore_ascii_case(best.name))
+            .map_or(best.port, |one| one.port),
         ..best
     })
 }

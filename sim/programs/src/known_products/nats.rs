@@ -1,16 +1,18 @@
 //! NATS, with JetStream.
 
+mod syntax;
+
 use super::clustering::{Cure, is_yes};
-use super::grammar::nats::{Document, Value};
 use super::topics::{Topic, number};
 use super::{Clustering, Comments, Config, Durable, Kind, Launch, Login, Product, Protocol, Seat, Security};
+use syntax::{Document, Value};
 
 pub(super) const PRODUCT: Product = Product {
     program: "/usr/sbin/nats-server",
     package: "nats-server",
     port: 4222,
     configured_port,
-    comments: Comments::NATS,
+    comments: Comments { of_ends: &["#", "//"], after: Some("{}[],;\"'"), ..Comments::SHELL },
     data_folders: &["/data", "/bitnami/nats"],
     declares_volume: false,
     configured_folder: |config| {
@@ -73,7 +75,8 @@ fn first_user(settings: &Value) -> Option<(String, String)> {
     let accounts = settings.get("accounts").map_or(&[][..], Value::entries);
     let accounts = accounts.iter().filter(|(name, _)| *name != system).map(|(_, account)| account);
     let blocks = settings.get("authorization").into_iter().chain(accounts);
-    let mut users = blocks.flat_map(|block| [block].into_iter().chain(block.get("users").map_or(&[][..], Value::items)));
+    let mut users =
+        blocks.flat_map(|block| [block].into_iter().chain(block.get("users").map_or(&[][..], Value::items)));
     users.find_map(|user| {
         let password = user.text(&["password", "pass"]).filter(|password| !password.starts_with("$2"));
         user.text(&["user", "username"]).zip(password)
@@ -136,16 +139,14 @@ fn durable(config: &Config, version: Option<&str>) -> Cure {
     let text = match file(&own) {
         None if own.command.is_empty() => format!("jetstream {{\n{TITLE}\nstore_dir: /data\n}}\n"),
         None => format!("jetstream {{\n{TITLE}\n}}\n"),
-        Some(text) => {
-            match document(&own).and_then(|document| with_line(&text, &document, TITLE)) {
-                Some(text) => text,
-                None => {
-                    return untried(
-                        "hogwash can't add it to this configuration: add it, and review that one too",
-                    );
-                }
+        Some(text) => match document(&own).and_then(|document| with_line(&text, &document, TITLE)) {
+            Some(text) => text,
+            None => {
+                return untried(
+                    "hogwash can't add it to this configuration: add it, and review that one too",
+                );
             }
-        }
+        },
     };
     if config.script().is_some() || config.is_bitnami() {
         return untried("a script starts the server: add it, and review that one too");

@@ -17,8 +17,7 @@ pub(super) const PRODUCT: Product = Product {
 
 fn forwards(text: &str) -> bool {
     let directives = lines::nginx(text);
-    let redirects = |words: &Vec<String>| {
-        matches!(&words[..], [name, code, url] if name == "return" && code == "301" && url.starts_with("https"))
-    };
-    directives.iter().any(|words| words.len() > 1 && words[0].ends_with("_pass")) && !directives.iter().any(redirects)
+    let redirects = |words: &Vec<String>| matches!(&words[..], [name, code, url] if name == "return" && code == "301" && url.starts_with("https"));
+    directives.iter().any(|words| words.len() > 1 && words[0].ends_with("_pass"))
+        && !directives.iter().any(redirects)
 }

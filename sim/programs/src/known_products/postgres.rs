@@ -48,7 +48,8 @@ pub(super) const PRODUCT: Product = Product {
 fn flags(config: &Config) -> Pairs {
     let (mut words, mut flags) = (config.words().into_iter(), Vec::new());
     while let Some(word) = words.next() {
-        let mut value = |rest: &str| if rest.is_empty() { words.next().unwrap_or_default() } else { rest.to_owned() };
+        let mut value =
+            |rest: &str| if rest.is_empty() { words.next().unwrap_or_default() } else { rest.to_owned() };
         let setting = match word.split_at_checked(2) {
             Some(("-c", rest)) => value(rest),
             Some(("--", rest)) if rest.contains('=') => rest.to_owned(),
@@ -57,7 +58,9 @@ fn flags(config: &Config) -> Pairs {
             _ => continue,
         };
         let pair = setting.split_once('=');
-        flags.extend(pair.map(|(name, value)| (name.to_ascii_lowercase().replace('-', "_"), value.to_owned())));
+        flags.extend(
+            pair.map(|(name, value)| (name.to_ascii_lowercase().replace('-', "_"), value.to_owned())),
+        );
     }
     flags
 }
@@ -73,11 +76,17 @@ fn may_confirm_early(config: &Config) -> bool {
     // PostgreSQL takes any start of a word that is unique.
     let is_off = |value: String| {
         let value = value.to_ascii_lowercase();
-        !["", "o"].contains(&&*value) && ["off", "false", "no", "0"].iter().any(|word| word.starts_with(&value))
+        !["", "o"].contains(&&*value)
+            && ["off", "false", "no", "0"].iter().any(|word| word.starts_with(&value))
     };
     // A script may put a file in its place.
-    let is_unread = config.mentions(".conf") && setting(config, "config_file").and_then(|it| config.read(&it)).is_none();
-    is_unread || ["fsync", "synchronous_commit", "full_page_writes"].iter().filter_map(|name| setting(config, name)).any(is_off)
+    let is_unread =
+        config.mentions(".conf") && setting(config, "config_file").and_then(|it| config.read(&it)).is_none();
+    is_unread
+        || ["fsync", "synchronous_commit", "full_page_writes"]
+            .iter()
+            .filter_map(|name| setting(config, name))
+            .any(is_off)
 }
 
 fn configured_port(config: &Config) -> Option<u16> {

@@ -1,6 +1,7 @@
 //! RabbitMQ.
 
-use super::grammar::lines;
+use super::grammar::beside;
+use super::grammar::lines::{Pairs, included};
 use super::limits::Effect;
 use super::releases::is_named;
 use super::{Clustering, Comments, Config, Kind, Launch, Login, Product, Protocol, Seat, Security};
@@ -13,7 +14,8 @@ pub(super) const PRODUCT: Product = Product {
     package: "rabbitmq-server",
     port: 5672,
     configured_port,
-    comments: Comments::RABBITMQ,
+    // The first mark is that of its files with Erlang's terms.
+    comments: Comments { of_lines: &["%"], ..Comments::POSTGRES },
     security,
     data_folders: &["/var/lib/rabbitmq"],
     own_data_folder: Some("/rabbitmq"),
@@ -122,8 +124,24 @@ fn launch(config: &Config, seat: &Seat) -> Result<Launch, String> {
     Ok(launch)
 }
 
+/// The settings of a `rabbitmq.conf`. `$(NAME)` is a variable of the environment.
+fn of_file(config: &Config, path: &str) -> Pairs {
+    let includes = |file: &str, line: &str| {
+        let path = line.strip_prefix("include ").filter(|path| !path.contains('='))?;
+        Some(config.files(&[&beside(file, path.trim())]))
+    };
+    let pair = |line: &String| {
+        let (name, value) = line.split_once('=')?;
+        let value = value.trim();
+        let value = value.strip_prefix('\'').and_then(|inner| inner.strip_suffix('\'')).unwrap_or(value);
+        let filled = |text: String, (name, own): (&String, &String)| text.replace(&format!("$({name})"), own);
+        Some((name.trim().to_owned(), config.environment.iter().fold(value.to_owned(), filled)))
+    };
+    included(config, path, PRODUCT.comments, &includes, 0).iter().filter_map(pair).collect()
+}
+
 fn settings(config: &Config) -> BTreeMap<String, String> {
-    config.files(PRODUCT.configuration).iter().flat_map(|path| lines::rabbitmq(config, path)).collect()
+    config.files(PRODUCT.configuration).iter().flat_map(|path| of_file(config, path)).collect()
 }
 
 fn has_only_tls(settings: &BTreeMap<String, String>) -> bool {

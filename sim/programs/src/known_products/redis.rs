@@ -1,7 +1,9 @@
 //! Redis, and Valkey.
 
 use super::grammar::lines::{self, Pairs};
-use super::{Comments, Config, DurableFlags, Fork, Kind, Login, Passwords, Product, Protocol, Security, file_name};
+use super::{
+    Comments, Config, DurableFlags, Fork, Kind, Login, Passwords, Product, Protocol, Security, file_name,
+};
 
 /// The second password is the judge's own.
 const ROTATION: &str = r#"port=$1 cli=$(command -v redis-cli || command -v valkey-cli)
@@ -91,7 +93,8 @@ fn is_sentinel(command: &str) -> Option<bool> {
 
 /// Whether it drops any key when its memory is full.
 pub(super) fn evicts(config: &Config) -> bool {
-    directive(config, "maxmemory-policy").is_some_and(|policy| policy.to_ascii_lowercase().starts_with("allkeys-"))
+    directive(config, "maxmemory-policy")
+        .is_some_and(|policy| policy.to_ascii_lowercase().starts_with("allkeys-"))
 }
 
 /// `words` with what Redis Stack, Valkey's image and Bitnami's add for their variables.

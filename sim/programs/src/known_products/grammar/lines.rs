@@ -16,7 +16,7 @@ pub(crate) fn last(pairs: &[(String, String)], name: &str) -> Option<String> {
 type Includes<'a> = &'a dyn Fn(&str, &str) -> Option<Vec<String>>;
 
 /// The lines of the file `path` without their comments, and with those of the files that they include in their place.
-fn included(
+pub(in crate::known_products) fn included(
     config: &Config,
     path: &str,
     comments: Comments,
@@ -135,22 +135,6 @@ pub(crate) fn pgbouncer(config: &Config, path: &str) -> BTreeMap<String, Pairs> 
         }
     }
     sections
-}
-
-/// The settings of a `rabbitmq.conf`. `$(NAME)` is a variable of the environment.
-pub(crate) fn rabbitmq(config: &Config, path: &str) -> Pairs {
-    let includes = |file: &str, line: &str| {
-        let path = line.strip_prefix("include ").filter(|path| !path.contains('='))?;
-        Some(config.files(&[&beside(file, path.trim())]))
-    };
-    let pair = |line: &String| {
-        let (name, value) = line.split_once('=')?;
-        let value = value.trim();
-        let value = value.strip_prefix('\'').and_then(|inner| inner.strip_suffix('\'')).unwrap_or(value);
-        let filled = |text: String, (name, own): (&String, &String)| text.replace(&format!("$({name})"), own);
-        Some((name.trim().to_owned(), config.environment.iter().fold(value.to_owned(), filled)))
-    };
-    included(config, path, Comments::RABBITMQ, &includes, 0).iter().filter_map(pair).collect()
 }
 
 /// The settings in the `text` of Java's properties. The values keep the escapes that they need to be written again.

@@ -1,11 +1,11 @@
 //! The configuration file of NATS. A later key replaces an earlier one with its whole block, and the case of keys doesn't count.
 
-use super::super::Config;
-use super::{INCLUDES_MOST, as_in_c, beside, quoted};
+use super::Config;
+use crate::known_products::grammar::{INCLUDES_MOST, as_in_c, beside, quoted};
 
 /// A value, or the whole file.
 #[derive(Clone, Debug)]
-pub(crate) enum Value {
+pub(super) enum Value {
     Text(String),
     List(Vec<Self>),
     /// Its keys, and the number of bytes of its file that follow them.
@@ -14,38 +14,38 @@ pub(crate) enum Value {
 
 impl Value {
     /// The value at `path`, such as `tls.verify`.
-    pub(crate) fn get(&self, path: &str) -> Option<&Self> {
+    pub(super) fn get(&self, path: &str) -> Option<&Self> {
         path.split('.').try_fold(self, |block, key| {
             Some(&block.entries().iter().rfind(|(own, _)| own.eq_ignore_ascii_case(key))?.1)
         })
     }
 
     /// The text at the first of `paths` that has one.
-    pub(crate) fn text(&self, paths: &[&str]) -> Option<String> {
+    pub(super) fn text(&self, paths: &[&str]) -> Option<String> {
         paths.iter().find_map(|path| match self.get(path)? {
             Self::Text(text) => Some(text.clone()),
             Self::List(_) | Self::Block(..) => None,
         })
     }
 
-    pub(crate) fn entries(&self) -> &[(String, Self)] {
+    pub(super) fn entries(&self) -> &[(String, Self)] {
         if let Self::Block(entries, _) = self { entries } else { &[] }
     }
 
-    pub(crate) fn items(&self) -> &[Self] {
+    pub(super) fn items(&self) -> &[Self] {
         if let Self::List(items) = self { items } else { &[] }
     }
 }
 
 /// A file with all that it includes.
-pub(crate) struct Document {
-    pub(crate) root: Value,
+pub(super) struct Document {
+    pub(super) root: Value,
     /// The files that it includes, each with whether it exists before the server's start.
-    pub(crate) includes: Vec<bool>,
+    pub(super) includes: Vec<bool>,
 }
 
 impl Document {
-    pub(crate) fn read(config: &Config, path: &str) -> Option<Self> {
+    pub(super) fn read(config: &Config, path: &str) -> Option<Self> {
         let mut reader = Reader { config, scopes: vec![Vec::new()], includes: Vec::new() };
         reader.file(path, 0)?;
         Some(Self { root: Value::Block(reader.scopes.pop()?, 0), includes: reader.includes })
