@@ -74,7 +74,8 @@ fn check_all(program: &Program, arguments: &CheckArgs) -> Result<Exit> {
 }
 
 fn read(program: &Program, path: &Path, flags: &ComposeArgs) -> Result<Valid> {
-    if !crate::compose::is_file(&path.to_string_lossy()) || crate::compose::is_project_file(path) {
+    let is_system = path.is_dir() || crate::compose::is_file(&path.to_string_lossy());
+    if !is_system || crate::compose::is_project_file(path) {
         flags.refuse_for(&format!("`{}` itself", path.display()))?;
         return Ok(read_own(program, path)?);
     }

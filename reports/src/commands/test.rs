@@ -9,11 +9,13 @@ use super::survive::{NoQuestion, SurviveArgs, say};
 use super::{fuzz, survive};
 use crate::batch::exercised;
 use crate::cli::{CampaignArgs, ComposeArgs, FuzzArgs};
+use crate::compose;
 use crate::entry::Entry;
 use crate::exit::Exit;
 use crate::program::Program;
 use anyhow::{Result, ensure};
 use clap::Args;
+use import::Load;
 use scenarios::fuzz::Summary;
 use scenarios::scope::{self, FaultClass};
 use serde_json::json;
@@ -63,6 +65,8 @@ struct Test<'a> {
     arguments: &'a TestArgs,
     /// The flags of its system, which is built unless they forbid that.
     compose: ComposeArgs,
+    /// What `fuzz` takes for its system.
+    operand: String,
     seed: u64,
     begun: Instant,
 }
@@ -71,7 +75,8 @@ pub(crate) fn test(program: &Program, arguments: &TestArgs) -> Result<Exit> {
     let seed = arguments.seed_from_commit.as_deref().map(scenarios::fuzz::seed_of_commit);
     let seed = seed.transpose().map_err(anyhow::Error::msg)?.unwrap_or(arguments.seed);
     let compose = ComposeArgs { wants_build: true, ..arguments.compose.clone() };
-    let mut test = Test { program, arguments, compose, seed, begun: Instant::now() };
+    let mut test =
+        Test { program, arguments, compose, operand: arguments.path.clone(), seed, begun: Instant::now() };
     let subject = test.subject()?;
     // A build may have taken all the time.
     test.begun = Instant::now();
@@ -134,15 +139,21 @@ fn fitted(mut strategies: Vec<Strategy>, flags: &CampaignArgs) -> Result<Vec<Str
 }
 
 impl Test<'_> {
-    fn subject(&self) -> Result<Subject> {
+    fn subject(&mut self) -> Result<Subject> {
         if !self.arguments.program.is_empty() {
             return Ok(Subject::Suite);
         }
         let entry = Entry::find(self.program, Path::new(&self.arguments.path), &self.compose)?;
-        match self.arguments.from {
-            Some(_) => Ok(Subject::Change),
-            None => Subject::of(self.program, &entry),
+        if self.arguments.from.is_some() {
+            return Ok(Subject::Change);
         }
+        let subject = Subject::of(self.program, &entry)?;
+        let is_batch = !matches!(subject, Subject::System(Load::Requests, _));
+        // `fuzz` takes a folder that also has scenario files for those.
+        if is_batch && entry.is_deployed() && !compose::is_file(&self.operand) {
+            self.operand = entry.unbuilt_project(self.program)?.path.display().to_string();
+        }
+        Ok(subject)
     }
 
     /// Says what the system is taken for, and what will be tried.
@@ -238,12 +249,12 @@ impl Test<'_> {
     }
 
     fn batch(&self, classes: &[FaultClass], time_limit: Option<u64>) -> FuzzArgs {
-        let TestArgs { path, set, .. } = self.arguments.clone();
+        let set = self.arguments.set.clone();
         let words = Vec::from_iter(classes.iter().map(|class| class.word())).join(",");
         let only = (!classes.is_empty()).then(|| (scope::FAULTS.to_owned(), words));
         let (set, compose) = (set.into_iter().chain(only).collect(), self.compose.clone());
         FuzzArgs {
-            scenarios: vec![path],
+            scenarios: vec![self.operand.clone()],
             base: self.seed,
             set,
             campaign: self.campaign(time_limit),
