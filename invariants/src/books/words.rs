@@ -43,12 +43,12 @@ impl Reason {
         Some(match self {
             Self::OfProgram | Self::Unfollowed(_) => return None,
             Self::BesideStores(_) => {
-                "`hogwash fuzz` follows messages through Kafka, RabbitMQ, NATS and Redis, and `hogwash survive` judges recorded \
+                "`hogwash fuzz` follows messages through the brokers that it decodes, and `hogwash survive` judges recorded \
                  requests. To test only a store, name its `client`"
             }
             Self::BesideRequests => "record a request that gives it work, and run `hogwash survive`",
             Self::BesideFlows => {
-                "let its messages pass Kafka, RabbitMQ, NATS or Redis without TLS or scripts, or leave it out with `without`"
+                "let its messages pass a broker that hogwash decodes, without TLS or scripts, or leave it out with `without`"
             }
             Self::OnlyRead => {
                 "name a write in `http-create`, or give `hogwash survive` a smoke test in `traffic`. `pages` says that reads are enough"

@@ -102,10 +102,13 @@ fn a_product_is_named_only_in_its_own_files_and_two_lists() {
         let is_own = path.split(['/', '.']).any(|part| names.contains(&part));
         let is_stray = |word: &str| !is_own && names.iter().any(|name| word.eq_ignore_ascii_case(name));
         // A decoder, like a scenario, is an extension with a list of its own, and a cluster needs neither.
-        let is_other_extension = path.starts_with("sim/decode/") || path == "scenarios/src/library.rs";
+        // The map lists the protocols of those decoders.
+        let is_other_extension = path.starts_with("sim/decode/")
+            || ["scenarios/src/library.rs", "sim/src/description/map.rs"].contains(&&**path);
         let is_decoded =
             |word: &&str| line.contains(&format!("Protocol::{word}")) && !path.starts_with("sim/");
-        words.filter(|word| !is_decoded(word)).any(is_stray)
+        let is_header = |word: &&str| line.contains(&format!("`{word}-"));
+        words.filter(|word| !is_decoded(word) && !is_header(word)).any(is_stray)
             && !LISTS.contains(&&**path)
             && !is_other_extension
     });
