@@ -63,8 +63,9 @@ fn only_the_command_line_lets_a_dockerfile_run_on_the_host() {
         ("compose.yaml", "services:\n  web: { build: ., ports: ['8000:8000'] }\n"),
         (
             "Dockerfile",
-            "FROM python:3\nWORKDIR /app\nRUN python3 -m venv --without-pip made\nCMD [\"python3\", \"/app/absent.py\"]\n",
+            "FROM python:3\nWORKDIR /app\nCOPY Makefile .\nRUN make\nCMD [\"python3\", \"/app/absent.py\"]\n",
         ),
+        ("Makefile", "all:\n\ttouch made\n"),
         ("hogwash.toml", "build = true\n"),
     ]);
     for command in [
@@ -85,13 +86,13 @@ fn only_the_command_line_lets_a_dockerfile_run_on_the_host() {
             let output = hogwash.env("XDG_CACHE_HOME", folder.0.path().join("cache")).output().unwrap();
             let said = String::from_utf8_lossy(&output.stderr);
             assert!(
-                !said.contains("unexpected argument") && !folder.has_file("pyvenv.cfg"),
+                !said.contains("unexpected argument") && !folder.has_file("made"),
                 "{command}{flag}: {said}"
             );
         }
     }
     folder.says("check . --build", 0, &["building web", "a valid system"]);
-    assert!(folder.has_file("pyvenv.cfg"));
+    assert!(folder.has_file("made"));
 }
 
 #[test]
