@@ -250,7 +250,7 @@ fn a_lock_lasts_as_long_as_it_was_asked_to_and_only_its_owner_frees_it() {
     }
 }
 
-/// Two shards with so many `copies` each, of which the key `lost` has only one.
+/// Two shards with this number of `copies` each, of which the key `lost` has only one.
 fn shards(copies: usize, lost: &str) -> TempDir {
     let folder = tempfile::tempdir().unwrap();
     let server = "{ command: redis-server --protected-mode no, expose: [6379], x-hogwash: { may-fail: 0 } }";

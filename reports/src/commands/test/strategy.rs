@@ -10,7 +10,7 @@ use sim::description::{Work, Workload};
 
 /// The number of seeds. A pipeline takes three to try each of its faults once.
 pub(super) const SEEDS: u64 = 6;
-/// The runs of a sweep without a time limit. With the seeds, a cluster of three in Go takes about five CPU minutes.
+/// The runs of a sweep without a time limit.
 pub(super) const SWEEP_RUNS: u64 = 30;
 
 /// What is tested.

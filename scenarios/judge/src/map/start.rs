@@ -194,7 +194,7 @@ impl Start {
         }
     }
 
-    /// Whether to stop. `is_linked` says whether a role has a connection, and so many messages have had their `deliveries`.
+    /// Whether to stop. `is_linked` says whether a role has a connection, and `deliveries` is the number of delivered messages.
     pub(super) fn is_over(
         &mut self,
         now_ns: u64,

@@ -82,7 +82,7 @@ impl Config {
         places.iter().flat_map(at).filter(|path| self.read(path).is_some()).collect()
     }
 
-    /// All that it is told, without comments: its command, its variables, and the small files among its texts and volumes.
+    /// Its configuration, without comments: its command, its variables, and the small files among its texts and volumes.
     pub fn told(&self) -> String {
         let within = |source: &PathBuf| {
             let entries = std::fs::read_dir(source).into_iter().flatten().flatten();
