@@ -264,6 +264,7 @@ impl Mask {
             Fact::Flow { topic, id: name, .. }
             | Fact::FlowEffect { topic, effect: name, .. }
             | Fact::FlowTotal { topic, effect: name, .. }
+            | Fact::FlowColumn { topic, column: name, .. }
             | Fact::SparePlace { topic, place: name } => {
                 self.spare(topic);
                 self.spare(name);

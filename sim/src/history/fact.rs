@@ -1084,12 +1084,37 @@ facts! {
         /// Why, such as that no program consumes it.
         reason: String
     }
-    /// The consumers of a flow have a place in which they could set a message aside.
+    /// The consumers of a flow have a place in which they could set a message aside. Only stored runs have this.
     SparePlace = 169 "spare-place" {
         /// The flow's topic.
         topic: String,
         /// A table that no healthy message reaches, or a dead-letter exchange.
         place: String
+    }
+    /// The IDs of a flow's messages are looked for in this column of an effect.
+    FlowColumn = 156 "flow-column" {
+        /// The flow's topic.
+        topic: String,
+        /// The effect.
+        effect: String,
+        /// The column.
+        column: String
+    }
+    /// The messages of a flow have the marks of a framework. That only chooses the words of a cure.
+    Framework = 157 "framework" {
+        /// The flow's topic.
+        topic: String,
+        /// Its name, such as `Celery`.
+        name: String
+    }
+    /// No new message of a flow has reached its carrier for far longer than without faults, although its producer runs.
+    Standstill = 158 "standstill" {
+        /// The flow's topic.
+        topic: String,
+        /// When the last one did, in nanoseconds of true time.
+        since_ns: u64,
+        /// The longest pause between two of its messages without faults.
+        pause_ns: u64
     }
     /// hogwash begins or ends a trouble that it aims at the consumers of a flow.
     Upset = 159 "upset" {

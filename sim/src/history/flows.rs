@@ -21,6 +21,8 @@ words! {
         List = 4 "list",
         /// A channel of Redis or a plain subject of NATS. It reaches only those who listen at that moment.
         Broadcast = 5 "broadcast",
+        /// Anything that is known only by the values that pass it, such as a table, scripts in Redis, or SQS.
+        Carried = 6 "carried",
     }
 }
 
@@ -36,7 +38,7 @@ words! {
         Poison = 2 "poison",
         /// The broker confirms it to a producer.
         Confirmed = 3 "confirmed",
-        /// The broker refuses it, or its transaction is aborted.
+        /// The broker refuses it, or returns it.
         Refused = 4 "refused",
         /// The broker delivers it to a consumer, and keeps it until that acknowledges it.
         Delivered = 5 "delivered",
@@ -54,6 +56,12 @@ words! {
         Rejected = 11 "rejected",
         /// It is in another queue or table, in place of its effects.
         SetAside = 12 "set-aside",
+        /// Its producer's transaction is aborted, so that send must have no effect.
+        Aborted = 13 "aborted",
+        /// The broker answers that an acknowledgement has settled nothing.
+        Ignored = 14 "ignored",
+        /// Its carrier still has it in the end.
+        Left = 15 "left",
     }
 }
 
