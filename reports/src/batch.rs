@@ -1,7 +1,6 @@
 //! What batches of runs share: their selection, progress, coverage and remote stores.
 
 pub(crate) mod assertions;
-pub(crate) mod baseline;
 pub(crate) mod exercised;
 pub(crate) mod progress;
 pub(crate) mod remote;

@@ -31,6 +31,8 @@ mod list;
 #[cfg(not(live))]
 mod merge;
 #[cfg(not(live))]
+mod outputs;
+#[cfg(not(live))]
 mod replay;
 #[cfg(not(live))]
 mod report;
@@ -80,7 +82,12 @@ pub(crate) fn run(program: &Program, verb: Option<Verb>) -> Result<Exit> {
         #[cfg(not(live))]
         Some(Verb::Replay(arguments)) => replay::replay(program, &arguments),
         #[cfg(not(live))]
-        Some(Verb::Fuzz(arguments)) => fuzz::fuzz(program, &arguments),
+        Some(Verb::Fuzz(mut arguments)) => {
+            if !arguments.around {
+                outputs::prepare(program, &mut arguments.campaign)?;
+            }
+            fuzz::fuzz(program, &arguments)
+        }
         #[cfg(not(live))]
         Some(Verb::Merge(arguments)) => merge::merge(program, &arguments),
         #[cfg(not(live))]

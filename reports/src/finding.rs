@@ -1,14 +1,25 @@
-//! What batches, sweeps and surveys find, in the one form that the writers for code scanning take.
+//! What any strategy finds, in the one form that all writers for CI take.
 
+use crate::junit::Suite;
 use invariants::outcomes::Severity;
 use sim::history::Digest;
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
+
+/// The [help](Report::help) for findings whose evidence has such a command.
+pub(crate) const REPRODUCE: &str =
+    "The command that follows \"Reproduce with\" makes the same run on your own host.";
 
 /// One cause of failures.
 pub(crate) struct Finding {
     /// The system or scenario that has it.
     pub(crate) subject: String,
-    pub(crate) harm: Harm,
+    pub(crate) rule: Rule,
+    /// Tells it from the other findings of its subject, and stays the same if lines move.
+    pub(crate) key: String,
+    pub(crate) headline: String,
+    /// What follows the headline where there is room for only one line.
+    pub(crate) gist: Option<String>,
     pub(crate) severity: Severity,
     /// What happened, a sentence each.
     pub(crate) evidence: Vec<String>,
@@ -20,16 +31,6 @@ pub(crate) struct Finding {
     pub(crate) steps: Vec<(Place, String)>,
     /// Whether it fails the command: it is severe enough, and no baseline has it.
     pub(crate) fails: bool,
-}
-
-/// What goes wrong.
-pub(crate) struct Harm {
-    pub(crate) rule: Rule,
-    /// Tells it from the other harms of its subject, and stays the same if lines move.
-    pub(crate) key: String,
-    pub(crate) headline: String,
-    /// What follows the headline where there is room for only one line.
-    pub(crate) gist: Option<String>,
 }
 
 /// A kind of finding.
@@ -60,26 +61,63 @@ pub(crate) struct Note {
     pub(crate) fingerprint: String,
 }
 
-/// All that a command has found.
-pub(crate) struct Findings {
+/// All that a strategy has found, or several.
+#[derive(Default)]
+pub(crate) struct Report {
+    /// The command.
+    pub(crate) title: String,
     /// What it has tested, and the file of that.
     pub(crate) subject: String,
     pub(crate) file: String,
     /// The worst first.
-    pub(crate) all: Vec<Finding>,
+    pub(crate) findings: Vec<Finding>,
     pub(crate) notes: Vec<Note>,
-    /// Why findings may be missing, as a sentence. Platforms take a finding that is absent for fixed.
+    /// Why findings may be missing, as a [sentence](incomplete). Platforms take a finding that is absent for fixed.
     pub(crate) incompleteness: Option<String>,
     /// What else a reader must know to trust them.
     pub(crate) caveats: Vec<String>,
     /// How to check a fix, as a sentence.
     pub(crate) help: &'static str,
+    /// A case for each run, test, question or claim.
+    pub(crate) suites: Vec<Suite>,
+    /// The summary for a pull request.
+    pub(crate) markdown: String,
+    /// The lines of a baseline that knows all its findings.
+    pub(crate) adoption: String,
+}
+
+impl Report {
+    /// With that of a `later` strategy, which may show the same findings by other runs.
+    pub(crate) fn joined(mut self, later: Self) -> Self {
+        let known = BTreeSet::from_iter(self.findings.iter().map(Finding::fingerprint));
+        self.findings.extend(later.findings.into_iter().filter(|one| !known.contains(&one.fingerprint())));
+        self.notes.extend(later.notes);
+        self.incompleteness = self.incompleteness.or(later.incompleteness);
+        self.caveats.extend(later.caveats);
+        self.suites.extend(later.suites);
+        self.adoption += &later.adoption;
+        self.title = "hogwash".to_owned();
+        self
+    }
 }
 
 impl Finding {
+    /// A severe one that fails the command, without any evidence yet.
+    pub(crate) fn new(subject: &str, rule: Rule, key: String, headline: String, place: Place) -> Self {
+        let (subject, severity) = (subject.to_owned(), Severity::High);
+        let (gist, evidence, run, steps) = Default::default();
+        Self { subject, rule, key, headline, gist, severity, evidence, run, place, steps, fails: true }
+    }
+
     /// By this, platforms know it again after the next commit.
     pub(crate) fn fingerprint(&self) -> String {
-        Digest::of(format!("{} {}", self.subject, self.harm.key).as_bytes()).to_string()
+        Digest::of(format!("{} {}", self.subject, self.key).as_bytes()).to_string()
+    }
+}
+
+impl Rule {
+    pub(crate) fn new(id: &str, meaning: &'static str) -> Self {
+        Self { id: id.to_owned(), meaning }
     }
 }
 
@@ -88,6 +126,11 @@ impl Place {
     pub(crate) fn of(file: String) -> Self {
         Self { file, ..Self::default() }
     }
+}
+
+/// Says `why` a strategy, such as a `survey`, may lack findings.
+pub(crate) fn incomplete(strategy: &str, why: &str) -> String {
+    format!("The {strategy} is incomplete: {why}. A finding that is absent here may not be fixed.")
 }
 
 /// The root of the repository that has the current folder, or else that folder.

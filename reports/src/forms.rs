@@ -11,6 +11,5 @@ pub mod ledger;
 pub(crate) mod pcap;
 pub mod perfetto;
 pub(crate) mod scanning;
-mod spool;
 pub(crate) mod sweep_page;
 pub(crate) mod swept;

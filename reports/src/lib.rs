@@ -7,6 +7,8 @@
 #![cfg_attr(all(hogwash_lean, not(live)), expect(dead_code, reason = "the lean build shows no surveys"))]
 
 #[cfg(not(live))]
+mod baseline;
+#[cfg(not(live))]
 mod batch;
 mod commands;
 // A lean build has no importers and no surveys. The files in `lean` stand in for the modules that lead to them.
@@ -24,6 +26,8 @@ pub mod forms;
 mod inspect;
 #[cfg(not(live))]
 mod interrupt;
+#[cfg(not(live))]
+mod junit;
 #[cfg(not(live))]
 mod layout;
 mod log;
@@ -137,7 +141,7 @@ fn hosting(
         .map(|cache| programs::StartCache::new(cache.join("starts"), scenarios::store::program_digest));
     let stack =
         Arc::new(programs::Hosting::new(stack, Vec::new()).with_images(images.clone()).with_starts(starts));
-    program::Program { stack, served, common, images }
+    program::Program { stack, served, common, images, report: std::sync::Mutex::default() }
 }
 
 #[cfg(live)]

@@ -1,18 +1,11 @@
 //! How every merge reports a shard that has left no result.
 
-use render::junit::{Case, Outcome, Problem};
+use crate::junit::{Case, CaseResult, Problem};
 use scenarios::campaign::Shard;
 
 /// Its error in a JUnit file.
 pub(crate) fn case(shard: Shard) -> Case {
-    let outcome = Outcome::Error(Problem::new("lost", words(shard)));
-    Case {
-        class: "shards".to_owned(),
-        name: format!("shard {shard}"),
-        seconds: 0.0,
-        outcome,
-        output: String::new(),
-    }
+    Case::new("shards", &format!("shard {shard}"), CaseResult::Error(Problem::new("lost", words(shard))))
 }
 
 /// What it means for the merge.

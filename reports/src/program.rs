@@ -17,6 +17,9 @@ pub(crate) struct Program {
     /// Where container images come from.
     #[cfg(not(live))]
     pub(crate) images: Arc<images::Sources>,
+    /// What the command's strategies have found so far.
+    #[cfg(not(live))]
+    pub(crate) report: std::sync::Mutex<Option<crate::finding::Report>>,
 }
 
 impl Program {

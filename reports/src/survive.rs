@@ -19,10 +19,12 @@ mod tests;
 pub(crate) mod text;
 mod words;
 
+use crate::baseline::Acceptance;
 use invariants::outcomes::Severity;
 use scenarios::fuzz::Shard;
 use sim::plan::Plan;
 use sim::text::{counted, quoted};
+use std::collections::BTreeSet;
 use survive::answer::{Answer, Outcome};
 use survive::change::StageOverview;
 use survive::cluster::stand_ins;
@@ -52,6 +54,29 @@ pub(crate) fn fails(answer: &Answer, before: Option<&[Answer]>, fail_on: Option<
         })
 }
 
+/// Whether a system fails even without faults, so that it was asked nothing else.
+fn never_works(answers: &[Answer]) -> bool {
+    matches!(answers, [answer] if answer.id == Start::ID && answer.has_failed())
+}
+
+/// The IDs of those `answers` that have findings which would fail a survey, and only ones with `accepted` causes.
+pub(crate) fn accepted_answers<'a>(
+    answers: &'a [Answer],
+    accepted: &[String],
+    fail_on: Option<Severity>,
+) -> BTreeSet<&'a str> {
+    if accepted.is_empty() || never_works(answers) {
+        return BTreeSet::new();
+    }
+    let (mut known, mut new) = (BTreeSet::new(), BTreeSet::new());
+    let is_severe = |finding: &Finding<'_>| finding.severity <= fail_on.unwrap_or(Severity::Medium);
+    for finding in finding::findings(answers).into_iter().filter(is_severe) {
+        let ids = if accepted.contains(&finding.cause.key()) { &mut known } else { &mut new };
+        ids.extend(finding.answers.iter().map(|answer| answer.id.as_str()));
+    }
+    &known - &new
+}
+
 fn is_open(answer: &Answer) -> bool {
     !answer.unseen.is_empty() || answer.outcome == Outcome::Undecided || answer.is_unconfirmed
 }
@@ -63,6 +88,10 @@ pub(crate) struct Survey<'a> {
     pub(crate) answers: &'a [Answer],
     /// The answers of `--baseline`.
     pub(crate) before: Option<&'a [Answer]>,
+    /// The causes that it accepts by name, the IDs of the answers that have no others, and its file.
+    accepted: &'a [String],
+    accepted_answers: BTreeSet<&'a str>,
+    baseline: Option<&'a std::path::Path>,
     /// What differs from the system as it is deployed.
     pub(crate) notes: Vec<String>,
     /// The number of questions, of which some may have no answer yet.
@@ -145,13 +174,16 @@ impl<'a> Survey<'a> {
         about: &'a About,
         call: String,
     ) -> Self {
-        let About { before, notes, rare, seconds, again, file, fail_on } = about;
+        let About { before, accepted, baseline, notes, rare, seconds, again, file, fail_on } = about;
         let (before, notes, again) = (before.as_deref(), notes.clone(), again.clone());
         Self {
             plan,
             start,
             answers,
             before,
+            accepted,
+            accepted_answers: accepted_answers(answers, accepted, *fail_on),
+            baseline: baseline.as_deref(),
             notes,
             questions,
             rare: *rare,
@@ -235,7 +267,19 @@ impl<'a> Survey<'a> {
     }
 
     fn is_failed_by(&self, finding: &Finding<'_>) -> bool {
-        finding.severity <= self.fail_on && finding.answers.iter().any(|answer| self.fails(answer))
+        finding.severity <= self.fail_on
+            && !self.accepts(finding)
+            && finding.answers.iter().any(|answer| self.fails(answer))
+    }
+
+    fn accepts(&self, finding: &Finding<'_>) -> bool {
+        self.accepted.contains(&finding.cause.key()) && !never_works(self.answers)
+    }
+
+    /// The command that accepts `finding`, if it fails the survey and can be accepted.
+    fn accepting(&self, finding: &Finding<'_>) -> Option<String> {
+        (self.is_failed_by(finding) && !never_works(self.answers))
+            .then(|| Acceptance::new(&self.plan.scenario, [finding.cause.key()]).command(self.baseline))
     }
 
     /// The severity of `finding`, and whether it fails the survey.
@@ -244,7 +288,9 @@ impl<'a> Survey<'a> {
         let effect = match () {
             () if self.is_failed_by(finding) => "fails",
             () if finding.severity > self.fail_on => "doesn't fail",
-            () if finding.answers.iter().any(is_new) => "new in this release, doesn't fail",
+            () if finding.answers.iter().any(is_new) && !self.accepts(finding) => {
+                "new in this release, doesn't fail"
+            }
             () => "known, doesn't fail",
         };
         let doubt =
@@ -275,7 +321,7 @@ impl<'a> Survey<'a> {
     }
 
     pub(crate) fn fails(&self, answer: &Answer) -> bool {
-        fails(answer, self.before, Some(self.fail_on))
+        fails(answer, self.before, Some(self.fail_on)) && !self.accepted_answers.contains(&*answer.id)
     }
 
     /// What has changed since the baseline.
@@ -290,7 +336,9 @@ impl<'a> Survey<'a> {
             lines.push(format!("nothing is worse than the baseline{so_far}"));
         }
         let is_excused = |answer: &&Answer| {
-            self.is_severe(answer) && baseline::is_worse(before, answer) && !self.fails(answer)
+            self.is_severe(answer)
+                && baseline::is_worse(before, answer)
+                && !fails(answer, self.before, Some(self.fail_on))
                 || is_open(answer) && self.is_new_question(answer)
         };
         let excused = Vec::from_iter(self.answers.iter().filter(is_excused));
@@ -346,7 +394,7 @@ impl<'a> Survey<'a> {
         let doubts = failed
             .flat_map(|answer| &answer.doubts)
             .map(|why| format!("not judged: {}", sim::text::harmless(why)));
-        let doubts = Vec::from_iter(std::collections::BTreeSet::from_iter(doubts));
+        let doubts = Vec::from_iter(BTreeSet::from_iter(doubts));
         [self.notes.clone(), doubts, of_faults.unwrap_or_default(), Vec::from_iter(rules)].concat()
     }
 

@@ -160,6 +160,17 @@ impl<Stop: Deref<Target = AtomicBool> + Clone> Campaign<Stop> {
         self.run(&mut list, work);
         list.jobs.peek().is_none()
     }
+
+    /// The results of `work` for those `items` that start before it ends, in their order.
+    pub fn map<T: Send, R: Send>(
+        &self,
+        items: impl IntoIterator<Item = T>,
+        work: impl Fn(T) -> R + Sync,
+    ) -> Vec<R> {
+        let (mut results, work) = (BTreeMap::new(), |(index, item): (usize, T)| (index, work(item)));
+        self.each(items.into_iter().enumerate(), work, |(index, result)| _ = results.insert(index, result));
+        results.into_values().collect()
+    }
 }
 
 /// The results of `work` for all `items`, in their order, from `jobs` threads.
@@ -168,11 +179,7 @@ pub(crate) fn map<T: Send, R: Send>(
     items: impl IntoIterator<Item = T>,
     work: impl Fn(T) -> R + Sync,
 ) -> Vec<R> {
-    let (campaign, mut results) =
-        (Campaign::new(jobs, None, Arc::new(AtomicBool::new(false))), BTreeMap::new());
-    let work = |(index, item): (usize, T)| (index, work(item));
-    campaign.each(items.into_iter().enumerate(), work, |(index, result)| _ = results.insert(index, result));
-    results.into_values().collect()
+    Campaign::new(jobs, None, &AtomicBool::new(false)).map(items, work)
 }
 
 /// The strategy of [`Campaign::each`].

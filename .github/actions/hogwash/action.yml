@@ -1,8 +1,8 @@
 name: hogwash
-description: Asks what your system survives, or fuzzes your scenarios, and comments on the pull request
+description: Tests your system under faults, and comments on the pull request
 inputs:
   command:
-    description: "`change` rehearses the pull request. Or `survive`, `fuzz`, or `install`, which only puts hogwash on the `PATH` of later steps"
+    description: "`test` tries all that fits the system, and `change` rehearses the pull request. Or `survive`, `fuzz`, `review`, or `install`, which only puts hogwash on the `PATH` of later steps"
     default: survive
   arguments:
     description: Its arguments, quoted as in a shell, such as `compose.yaml --time-limit 10min`
@@ -11,7 +11,7 @@ inputs:
     description: With `change`, the commit, branch or tag that is deployed. By default the first parent of the pull request's merge, or the commit before a push, or the default branch for a branch's first push
     default: ""
   baseline:
-    description: A file of `survive --json`, against which only what got worse fails
+    description: A file that `--adopt` wrote, against which only what got worse fails. By default `hogwash-known.jsonl`, if it exists
     default: ""
   comment:
     description: Whether to comment on the pull request, which needs the permission `pull-requests` to write
@@ -20,7 +20,7 @@ inputs:
     description: Whether to upload the findings as SARIF, which needs the permission `security-events` to write
     default: "false"
   category:
-    description: Names the upload to code scanning. If a job has several surveys, give each its own
+    description: Names the upload to code scanning. If a job has several searches, give each its own
     default: ""
   token:
     description: Downloads the release, and writes the comment
@@ -30,7 +30,7 @@ outputs:
     description: The path of the installed program
     value: ${{ steps.download.outputs.folder }}/bin/hogwash
   results:
-    description: A folder with the comment, a JUnit file, the stored runs and, of `change` and `survive`, `answers.jsonl` and `findings.sarif`
+    description: A folder with the comment, a JUnit file, `findings.sarif`, the stored runs and, of `change` and `survive`, `answers.jsonl`
     value: ${{ steps.run.outputs.results }}
 runs:
   using: composite

@@ -91,6 +91,10 @@ pub trait Watcher: Sync {
     fn begin(&self, runs: u64, done: u64);
     /// One more run is done.
     fn ended(&self);
+    /// Whether no further run may start.
+    fn is_late(&self) -> bool {
+        false
+    }
 }
 
 /// How plans are run.
@@ -157,7 +161,7 @@ impl Batch<'_> {
         watcher.begin(wanted.len() as u64, done.len() as u64);
         let (campaign, mut inputs) = (Campaign::new(jobs, None, self.stop), Inputs::default());
         campaign.each(
-            left,
+            left.into_iter().take_while(|_| !watcher.is_late()),
             |(digest, (plan, frame))| (digest, self.one(plan, frame.as_ref(), trunks.clone())),
             |(digest, (ran, report))| {
                 report.iter().for_each(|report| inputs.add(report));

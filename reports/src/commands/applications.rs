@@ -1,6 +1,6 @@
 //! The commands that need the importers and surveys. A lean build has `lean/applications.rs` in their place.
 
-use super::{import, review, survive, test};
+use super::{import, outputs, review, survive, test};
 use crate::cli::{MergeArgs, ReviewArgs};
 use crate::exit::Exit;
 use crate::program::Program;
@@ -67,7 +67,13 @@ Examples:
     Review(ReviewArgs),
 }
 
-pub(super) fn run(program: &Program, verb: ApplicationVerb) -> Result<Exit> {
+pub(super) fn run(program: &Program, mut verb: ApplicationVerb) -> Result<Exit> {
+    if let ApplicationVerb::Test(test::TestArgs { campaign, .. })
+    | ApplicationVerb::Survive(survive::SurviveArgs { campaign, .. })
+    | ApplicationVerb::Review(ReviewArgs { campaign, .. }) = &mut verb
+    {
+        outputs::prepare(program, campaign)?;
+    }
     match verb {
         ApplicationVerb::Test(arguments) => test::test(program, &arguments),
         ApplicationVerb::Init(arguments) => survive::init::init(program, &arguments),
@@ -88,12 +94,11 @@ pub(super) fn overrides(verb: &mut ApplicationVerb) -> Option<&mut Vec<(String, 
     }
 }
 
-/// Merges the shards of a survey. `None` if `stores` have none, or a batch is asked for.
-pub(super) fn merge_survey(
-    program: &Program,
-    arguments: &MergeArgs,
-    stores: &[Store],
-) -> Option<Result<Exit>> {
-    let found = Found::in_stores(stores).filter(|_| arguments.batch.is_none())?;
-    Some(survive::shards::merge(program, arguments, found))
+/// Merges the shards of a survey or a review. `None` if `stores` have none, or a batch is asked for.
+pub(super) fn merge(program: &Program, arguments: &MergeArgs, stores: &[Store]) -> Option<Result<Exit>> {
+    match Found::in_stores(stores) {
+        _ if arguments.batch.is_some() => None,
+        Some(found) => Some(survive::shards::merge(program, arguments, found)),
+        None => review::shards::merge(program, arguments, stores).transpose(),
+    }
 }

@@ -85,7 +85,7 @@ Examples:
 
 Within GitHub Actions, failures also become annotations and a job summary.")]
     Fuzz(FuzzArgs),
-    /// Merge the shards of a batch or a survey into one summary
+    /// Merge the shards of a batch, a survey or a review into one summary
     #[cfg(not(live))]
     #[command(after_help = "\
 Examples:

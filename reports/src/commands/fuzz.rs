@@ -4,21 +4,18 @@
 mod around;
 mod causes;
 mod failures;
-mod files;
 mod lines;
 mod suite;
 
-pub(super) use files::Files;
 pub(crate) use suite::{Today, move_store};
 
-use super::set;
-use crate::batch::baseline::Baseline;
+use super::{outputs, set};
 use crate::batch::selection::{self, Selection};
 use crate::batch::{exercised, remote};
-use crate::cli::FuzzArgs;
+use crate::cli::{CampaignArgs, FuzzArgs};
 use crate::compose::Faults;
 use crate::exit::Exit;
-use crate::forms::{batch, github, sweep_page, swept};
+use crate::forms::{batch, sweep_page, swept};
 use crate::interrupt;
 use crate::program::Program;
 use crate::run::cause::described;
@@ -54,7 +51,6 @@ pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
     let suites =
         (!arguments.program.is_empty()).then(|| suite::Suites::build(program, arguments)).transpose()?;
     if let Some(suites) = suites.as_ref().filter(|suites| suites.has_verdicts()) {
-        files::refuse_for_tests(&arguments.campaign)?;
         return suites.fuzz();
     }
     run(program, arguments, suites.as_ref()).map(|(exit, _)| exit)
@@ -75,6 +71,7 @@ fn run(
     let _builds = Today::of_all(program, selection.regressions.iter_mut().map(|(_, plan)| plan))?;
     let shrink_for = causes::time(arguments)?;
     let mut started = started(arguments, &selection)?;
+    started.baseline.accepted.extend(suites.into_iter().flat_map(suite::Suites::accepted_in_batch));
     let batch = batch(program, arguments, selection, started.seed_of_commit)?;
     show_software(program, &batch, arguments.sweep)?;
     if let Some(url) = &arguments.publish {
@@ -88,7 +85,7 @@ fn run(
     started.keep(&program.store(), &name);
     let stop = interrupt::flag("the results so far follow")?;
     let is_compose = matches!(&crate::compose::with_declared(&arguments.scenarios)[..], [word] if crate::compose::is_file(word));
-    let lines = Lines::new(program, arguments, started.baseline.as_ref(), is_compose);
+    let lines = Lines::new(program, arguments, &started, is_compose);
     let ended = if arguments.sweep {
         if !program.common.quiet {
             eprintln!("the sweep's base seed is {}; another `--base` gives other runs", batch.base);
@@ -100,9 +97,6 @@ fn run(
     };
     lines.progress.finish();
     let (summary, sweeps) = ended?;
-    if arguments.campaign.adopt.is_some() {
-        started.baseline = Some(Baseline::of(&summary));
-    }
     let left = if arguments.sweep {
         sweeps.iter().map(Swept::untried).sum()
     } else {
@@ -111,15 +105,14 @@ fn run(
     let how = Finish {
         stores: &[program.store()],
         name: Some(&name),
-        files: Files::of(&arguments.campaign),
+        flags: &arguments.campaign,
         started: &started,
         left,
         all_marks: arguments.require_coverage,
-        is_strict: arguments.campaign.strict,
         sweeps: &sweeps,
     };
     let finished = finish(program, &summary, &how)?;
-    let is_new = |one: &&fuzz::Failure| started.baseline.as_ref().is_none_or(|baseline| !baseline.has(one));
+    let is_new = |one: &&fuzz::Failure| !started.baseline.has(&failures::acceptance(one));
     causes::trace(program, &Vec::from_iter(summary.failures.iter().filter(is_new).cloned()), shrink_for)?;
     suites.iter().try_for_each(|suites| suites.explain(&summary))?;
     if let Some(url) = &arguments.publish {
@@ -207,7 +200,7 @@ fn started(arguments: &FuzzArgs, selection: &Selection) -> Result<Started> {
         arguments: std::env::args().skip(1).collect(),
         program: suite::portable(&arguments.program),
         system: arguments.compose.line(),
-        baseline: arguments.campaign.baseline.as_deref().map(Baseline::read).transpose()?,
+        baseline: arguments.campaign.known.clone(),
     })
 }
 
@@ -250,14 +243,12 @@ pub(super) struct Finish<'a> {
     pub(super) stores: &'a [Store],
     /// The batch's name, if the stores may have others.
     pub(super) name: Option<&'a str>,
-    pub(super) files: Files<'a>,
+    pub(super) flags: &'a CampaignArgs,
     pub(super) started: &'a Started,
     /// Number of runs left out.
     pub(super) left: u64,
     /// Whether every coverage mark must be reached.
     pub(super) all_marks: bool,
-    /// Whether what is left untested fails it.
-    pub(super) is_strict: bool,
     /// What it covered, if the batch is a sweep.
     pub(super) sweeps: &'a [Swept],
 }
@@ -275,13 +266,9 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
     let failures = summary.failures.iter().enumerate();
     let failures =
         Vec::from_iter(failures.map(|(index, one)| failure(program, one, how.started, index < PAGES_MOST)));
-    let mut report = batch::Batch::new(summary, failures, how.files.junit, how.started, program.call());
-    let mut added = Ok(());
-    let mut add = |run: &Run, result: &RunResult, is_missed: bool| {
-        if added.is_ok() {
-            added = report.add(run, result, is_missed);
-        }
-    };
+    let mut report =
+        batch::Batch::new(summary, failures, how.flags.junit.is_some(), how.started, program.call());
+    let mut add = |run: &Run, result: &RunResult, is_missed: bool| report.add(run, result, is_missed);
     // The summary of a sweep has all its runs.
     let results = if how.sweeps.is_empty() {
         fuzz::outcomes(how.stores, how.name, &mut add)
@@ -297,8 +284,8 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
         results => results?,
     };
     results.untried.retain(|run| !summary.unwritten.iter().any(|(ran, _)| ran == run));
-    let added = added.and_then(|()| report.add_untried(&results.untried));
-    let mut errors = how.files.write(&mut report, added, how);
+    report.add_untried(&results.untried);
+    let errors = outputs::write(program, how.flags, report.report(how.left, how.sweeps));
     // That takes another run, so the files come first. The sources are at hand only where the batch has run.
     if how.name.is_some() && !summary.interrupted {
         crate::compose::add_lines_of_flows(program, &summary.failures, &mut report.failures);
@@ -307,11 +294,6 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
         println!("{}", finished(program, summary, how, &report, &results));
     } else {
         show(program, summary, how, &report, &results);
-    }
-    if std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
-        // To stderr, apart from JSON lines. GitHub reads both streams.
-        eprint!("{}", report.annotations());
-        errors.extend(github::summarize(&report.markdown()).err());
     }
     errors.iter().for_each(|error| eprintln!("error: {error:#}"));
     write_sweep_page(program, &report, how);
@@ -365,9 +347,9 @@ fn finished(
     let failures = summary.failures.iter().zip(&report.failures).map(|(one, shown)| {
         let mut failure = json!({"scenario": one.first.scenario, "variant": one.first.variant, "seed": one.first.seed,
             "seed-text": one.first.seed.to_string(), "runs": one.runs, "laws": shown.laws, "message": shown.message,
-            "reproduce": shown.reproduce, "plan": one.plan, "page": shown.page,
+            "reproduce": shown.reproduce, "plan": one.plan, "page": shown.page, "accept-with": report.accepting(shown),
             "outage": shown.outage.map(crate::forms::json::outage)});
-        if how.started.baseline.is_some() {
+        if how.started.baseline.is_used() {
             failure["is-new"] = json!(!shown.is_known);
         }
         failure
@@ -543,7 +525,9 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
     let unreadable = !how.started.unreadable.is_empty();
     let is_doubted = summary.undecided > 0 && summary.marks.contains_key(scenarios::statics::MARK);
     let capped: u64 = how.sweeps.iter().map(Swept::capped).sum();
-    let is_known = how.started.baseline.as_ref().is_some_and(|baseline| baseline.has_violations(summary));
+    let is_known = |one: &Distinct| how.started.baseline.has(&batch::acceptance(&one.first, [&one.broken]));
+    let mut unexpected = summary.distinct.iter().filter(|one| !one.expected).peekable();
+    let is_known = unexpected.peek().is_some() && unexpected.all(is_known);
     // A known failure without any added fault still keeps a sweep from trying anything.
     let is_unswept = how.sweeps.iter().any(|swept| swept.state == sweep::State::FailsAlone);
     if summary.interrupted {
@@ -569,7 +553,7 @@ pub(super) fn exit(program: &Program, summary: &Summary, how: &Finish<'_>, finis
         || summary.errors > capped
     {
         Exit::NothingRan
-    } else if how.is_strict && finished.is_weak {
+    } else if how.flags.strict && finished.is_weak {
         Exit::Undecided.with(&summary.books)
     } else if summary.runs <= summary.without_fault + summary.undecided + summary.errors {
         // No run has passed.

@@ -1,12 +1,12 @@
-//! `hogwash merge`: merges the shards of a batch, a sweep or a survey.
+//! `hogwash merge`: merges the shards of a batch, a sweep, a survey or a review.
 
-use super::fuzz;
+use super::{fuzz, outputs};
 use crate::batch::remote;
 use crate::cli::MergeArgs;
 use crate::exit::Exit;
 use crate::program::Program;
 use crate::run::reproduce::Started;
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result};
 use scenarios::fuzz::{MergeError, merge as shards, sweep};
 use scenarios::store::Store;
 use sim::text::counted;
@@ -20,13 +20,12 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
             eprintln!("note: `{}` is missing", lost.folder().display());
         }
     }
-    if let Some(merged) = super::applications::merge_survey(program, arguments, &stores) {
+    let flags = &arguments.campaign();
+    outputs::paths(flags).try_for_each(outputs::make_folder)?;
+    if let Some(merged) = super::applications::merge(program, arguments, &stores) {
         return merged;
     }
-    ensure!(
-        [&arguments.json, &arguments.markdown, &arguments.html].iter().all(|path| path.is_none()),
-        "`--json`, `--markdown` and `--html` are for the shards of a survey, and these stores have none"
-    );
+    arguments.refuse_files_of_surveys()?;
     let sweep = arguments.batch.as_deref().unwrap_or_default();
     let has_sweep = sweep::is_kept(&stores, sweep);
     let (merged, sweeps) = match shards(&stores, arguments.batch.as_deref(), arguments.partial) {
@@ -52,17 +51,14 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
         }
     }
     let name = arguments.batch.as_deref();
-    let [junit, sarif, code_quality] =
-        [&arguments.junit, &arguments.sarif, &arguments.code_quality].map(Option::as_deref);
     let started = Started::find(&stores, name);
     let how = fuzz::Finish {
         stores: &stores,
         name,
-        files: fuzz::Files { junit, sarif, code_quality, adopt: None },
+        flags,
         started: &started,
         left: merged.missing,
         all_marks: arguments.require_coverage,
-        is_strict: arguments.strict,
         sweeps: &sweeps,
     };
     let finished = fuzz::finish(program, &merged.summary, &how)?;

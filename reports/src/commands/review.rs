@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "plans of the worst runs are kept on the machine's disk")]
 
 mod advice;
+mod claims;
 mod deployed;
 mod doubts;
 mod exposures;
@@ -10,32 +11,37 @@ mod gaps;
 mod needs;
 mod records;
 mod servers;
+pub(super) mod shards;
 mod stated;
 mod surveyed;
 mod system;
 mod variants;
 mod worth;
 
+use super::outputs;
 use crate::batch::progress::Progress;
 use crate::cli::ReviewArgs;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::program::Program;
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, ensure};
 use review::answer::{Answer, ClaimVerdict};
 use review::batch::{Batch, Runs, Watcher};
 use review::failing::Failing;
-use review::file::{Inputs, Review, USUAL_CLAIM, USUAL_LOSS_CLAIM, states};
+use review::file::{Inputs, Review, Run, states};
 use review::page::Stamp;
 use review::software::Software;
 use review::study::Study;
 use review::{library, page, stalls, words};
+use scenarios::campaign::Campaign;
 use scenarios::plan_file;
 use serde_json::json;
-use sim::text::quoted;
+use sim::text::{harmless, quoted};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
 
+/// The folder of reviews in a store.
+const FOLDER: &str = "reviews";
 /// The file in the folder of reviews that keeps their runs.
 const LEDGER: &str = ".runs.jsonl";
 
@@ -51,9 +57,10 @@ struct Reviewed {
     notes: Vec<String>,
     /// The exit code for runs without an outcome, unless the system is to blame.
     trouble: Option<Exit>,
-    /// The number of claims that only the guessed time of a restore misses. They don't change the exit code.
-    missed_by_guess: usize,
-    is_interrupted: bool,
+    /// By the index of their answer, the claims that only the guessed time of a restore misses. They don't change the exit code.
+    missed_by_guess: BTreeMap<usize, Vec<String>>,
+    /// Whether fixes or entrances weren't tried.
+    has_skipped: bool,
 }
 
 pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> {
@@ -63,7 +70,7 @@ pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> 
     } else if entry.is_deployed() {
         system::review(program, arguments, entry)?
     } else {
-        Ok(of_file(program, arguments)?)
+        of_file(program, arguments)?
     };
     let reviewed = match reviewed {
         Ok(reviewed) => reviewed,
@@ -73,26 +80,32 @@ pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> 
     let page = folder(program).join(format!("{}.html", file_name(&answers[0].review)));
     std::fs::write(&page, page::stamped(answers, &program.call(), Some(&stamp), &reviewed.notes))
         .with_context(|| format!("cannot write `{}`", page.display()))?;
+    let (flags, screen) = (&arguments.campaign, words::screen(answers, &program.call()));
+    let report = reviewed.report(&flags.known, &arguments.file, &stamp.command, &screen);
+    let unwritten = outputs::write(program, flags, report);
     show(program, &reviewed, &stamp, &page)?;
-    if reviewed.is_interrupted {
-        return Ok(Exit::Interrupted);
+    if !program.json() {
+        for (answer, claim) in reviewed.failing(&flags.known) {
+            let command = claims::acceptance(answer, claim).command(flags.baseline.as_deref());
+            println!("{}", harmless(&format!("Accept with: {command}")));
+        }
     }
-    if let Some(exit) = reviewed.trouble {
-        return Ok(exit);
-    }
-    let missed = answers.iter().map(missed_claims).sum::<usize>() > reviewed.missed_by_guess;
-    // A run in which a task spins leaves the claims unproven.
-    Ok(if missed || answers.iter().any(|answer| !answer.failed.is_empty()) {
-        Exit::Violation
-    } else {
-        Exit::Success
-    })
+    let is_open =
+        |answer: &Answer| answer.claims.iter().any(|one| one.correlated.verdict == ClaimVerdict::Open);
+    let exit = match reviewed.trouble {
+        _ if interrupt::has_come() => Exit::Interrupted,
+        Some(exit) => exit,
+        None if answers.iter().any(|answer| answer.made == 0 && answer.runs > 0) => Exit::NothingRan,
+        None if reviewed.fails(&flags.known) => Exit::Violation,
+        None if flags.strict && (reviewed.is_cut_short() || answers.iter().any(is_open)) => Exit::Undecided,
+        None => Exit::Success,
+    };
+    Ok(outputs::despite(exit, unwritten))
 }
 
-/// The number of the team's own claims that `answer` misses.
-fn missed_claims(answer: &Answer) -> usize {
-    let own = answer.claims.iter().filter(|claim| ![USUAL_CLAIM, USUAL_LOSS_CLAIM].contains(&&*claim.name));
-    own.filter(|claim| claim.correlated.verdict == ClaimVerdict::Missed).count()
+/// The campaign of a review, whose time begins now.
+fn campaign(program: &Program, arguments: &ReviewArgs) -> Result<Campaign> {
+    Ok(arguments.campaign.begin(program, interrupt::flag("the same command continues from here")?))
 }
 
 fn trouble(runs: &Runs) -> Option<Exit> {
@@ -100,7 +113,7 @@ fn trouble(runs: &Runs) -> Option<Exit> {
 }
 
 fn folder(program: &Program) -> PathBuf {
-    program.common.store.join("reviews")
+    program.common.store.join(FOLDER)
 }
 
 /// The file with the dependencies of the system with this `name`.
@@ -117,8 +130,8 @@ fn set_seeds(arguments: &ReviewArgs, review: &mut Review, with_mitigations: bool
     }
 }
 
-fn of_file(program: &Program, arguments: &ReviewArgs) -> Result<Reviewed> {
-    anyhow::ensure!(
+fn of_file(program: &Program, arguments: &ReviewArgs) -> Result<Result<Reviewed, Exit>> {
+    ensure!(
         arguments.frequencies.is_none() && arguments.inputs.is_none(),
         "`--inputs` and `--frequencies` are for manifests, compose files and scenarios: a review file has its own"
     );
@@ -130,51 +143,112 @@ fn of_file(program: &Program, arguments: &ReviewArgs) -> Result<Reviewed> {
     let mut review = Review::parse(&source, &origin, stack)?;
     let has_seeds = states(&source, "seeds");
     set_seeds(arguments, &mut review, !has_seeds && !states(&source, "mitigation-seeds"));
-    let stop = interrupt::flag("the same command continues from here")?;
-    let ledger = folder(program).join(LEDGER);
-    let batch = Batch {
-        stack: &program.stack,
-        run: &review.run,
-        budget: program.budget(),
-        jobs: program.jobs(arguments.jobs),
-        ledger: Some(&ledger),
-        stop: &stop,
-    };
-    let progress = Shown(Progress::new(program.common.quiet));
     let exposures = exposures::all(exposures::Exposed {
         fleet: &fleet::of_file(&review),
         inputs: &Inputs::default(),
         surveyed: &surveyed::Surveyed::default(),
         cases: &[],
     });
-    let software = Software { exposures, ..Software::default() };
-    let made = Failing::measure(&review, &batch, &progress).and_then(|failing| {
-        let study = Study::with(&review, stack, failing)?.with_software(&software);
-        // Stated seeds keep the very runs of earlier releases.
-        let mut study = if has_seeds { study } else { study.sharing_runs() };
-        let runs = match has_seeds || arguments.seeds.is_some() {
-            true => batch.run(&study.plans(), &progress)?,
+    let campaign = campaign(program, arguments)?;
+    let simulation = Simulation {
+        program,
+        arguments,
+        campaign: &campaign,
+        software: &Software { exposures, ..Software::default() },
+        ledger: &folder(program).join(LEDGER),
+        is_file: true,
+        has_seeds,
+        complete: &|answer| match campaign.end() {
+            None => Ok(stalls::add(answer, &review, &program.stack)?),
+            Some(_) => Ok(()),
+        },
+    };
+    Ok(simulation.of(&review)?.map(|reviewed| Reviewed {
+        sources: [reviewed.sources, vec![source]].concat(),
+        command: format!("{} review {}", program.call(), quoted(&origin)),
+        ..reviewed
+    }))
+}
+
+/// How the events of a review file or a cluster are simulated.
+struct Simulation<'a> {
+    program: &'a Program,
+    arguments: &'a ReviewArgs,
+    campaign: &'a Campaign,
+    software: &'a Software,
+    ledger: &'a Path,
+    /// The events of a file may be of any kind, so runs first show which of them make a node fail.
+    is_file: bool,
+    /// Whether the file states its seeds, which keep the very runs of earlier releases.
+    has_seeds: bool,
+    /// Adds to the answer what only its kind of review has.
+    complete: &'a dyn Fn(&mut Answer) -> Result<()>,
+}
+
+impl Simulation<'_> {
+    /// Makes the runs of `review`. With `--fail-fast`, those of its claims come first, and only they if one is missed.
+    fn of(&self, review: &Review) -> Result<Result<Reviewed, Exit>> {
+        let flags = &self.arguments.campaign;
+        let bare = Review { mitigations: Vec::new(), floor_seeds: None, set_seeds: None, ..review.clone() };
+        if flags.fail_fast
+            && flags.shard.is_none()
+            && bare != *review
+            && let Ok(reviewed) = self.whole(&bare)?
+            && reviewed.fails(&flags.known)
+        {
+            return Ok(Ok(Reviewed { has_skipped: true, ..reviewed }));
+        }
+        self.whole(review)
+    }
+
+    fn whole(&self, review: &Review) -> Result<Result<Reviewed, Exit>> {
+        let Self { program, arguments, campaign, .. } = *self;
+        let (shard, is_fixed) = (arguments.campaign.shard, self.has_seeds || arguments.seeds.is_some());
+        ensure!(
+            is_fixed || shard.is_none(),
+            "`--shard` needs `--seeds`: without it, each round of runs depends on all results so far"
+        );
+        let (batch, progress) = batch(program, campaign, &review.run, Some(self.ledger));
+        let failing =
+            if self.is_file { Failing::measure(review, &batch, &progress)? } else { Failing::default() };
+        let study = Study::with(review, program.stack.as_ref(), failing)?.with_software(self.software);
+        let mut study = if self.has_seeds { study } else { study.sharing_runs() };
+        let runs = match is_fixed {
+            true => batch
+                .run(&Vec::from_iter(shards::share(shard.unwrap_or_default(), study.plans())), &progress)?,
             false => study.run_in_rounds(&batch, &progress)?,
         };
-        Ok((study, runs))
-    });
-    progress.0.finish();
-    let (study, runs) = made?;
-    let mut answer = study.answer(&runs)?;
-    if !stop.load(Ordering::Relaxed) {
-        stalls::add(&mut answer, &review, &program.stack)?;
+        drop(progress);
+        if let Some(shard) = shard {
+            return shards::end(program, &arguments.campaign, shard, trouble(&runs)).map(Err);
+        }
+        let mut answer = study.answer(&runs)?;
+        (self.complete)(&mut answer)?;
+        keep_plans(&mut answer, &study, &folder(program))?;
+        Ok(Ok(Reviewed {
+            answers: vec![answer],
+            // Its topology may be in another file.
+            sources: Vec::from_iter(study.plans().first().map(|plan| plan_file::write(plan).into_bytes())),
+            trouble: trouble(&runs),
+            has_skipped: campaign.end().is_some(),
+            ..Reviewed::default()
+        }))
     }
-    keep_plans(&mut answer, &study, &folder(program))?;
-    // Its topology may be in another file.
-    let topology = study.plans().into_iter().take(1).map(|plan| plan_file::write(plan).into_bytes());
-    Ok(Reviewed {
-        answers: vec![answer],
-        sources: topology.chain([source]).collect(),
-        command: format!("{} review {}", program.call(), quoted(&origin)),
-        trouble: trouble(&runs),
-        is_interrupted: stop.load(Ordering::Relaxed),
-        ..Reviewed::default()
-    })
+}
+
+/// What makes runs for `campaign` and keeps them in `ledger`, and what shows their progress.
+fn batch<'a>(
+    program: &'a Program,
+    campaign: &'a Campaign,
+    run: &'a Run,
+    ledger: Option<&'a Path>,
+) -> (Batch<'a>, Shown<'a>) {
+    let (stack, budget) = (&program.stack, program.budget());
+    let progress = Progress::new(program.common.quiet).within(campaign.time_left());
+    (
+        Batch { stack, run, budget, jobs: campaign.jobs, ledger, stop: &campaign.stop },
+        Shown(progress, campaign),
+    )
 }
 
 fn stamp(reviewed: &Reviewed, arguments: &ReviewArgs) -> Stamp {
@@ -191,16 +265,26 @@ fn stamp(reviewed: &Reviewed, arguments: &ReviewArgs) -> Stamp {
     }
 }
 
-/// Shows the progress.
-struct Shown(Progress);
+/// Shows the progress until it is dropped, and tells when the time is up.
+struct Shown<'a>(Progress, &'a Campaign);
 
-impl Watcher for Shown {
+impl Drop for Shown<'_> {
+    fn drop(&mut self) {
+        self.0.finish();
+    }
+}
+
+impl Watcher for Shown<'_> {
     fn begin(&self, runs: u64, done: u64) {
         self.0.begin(runs, done, None);
     }
 
     fn ended(&self) {
         self.0.ended();
+    }
+
+    fn is_late(&self) -> bool {
+        self.1.time_left().is_some_and(|left| left.is_zero())
     }
 }
 

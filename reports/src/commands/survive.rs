@@ -27,22 +27,24 @@ pub(super) use repeat::again;
 
 pub(super) use change::members::begin_with;
 
+use super::outputs::{self, despite};
 use crate::cli::{CampaignArgs, ComposeArgs};
 use crate::exit::Exit;
 use crate::program::Program;
-use crate::survive::{Survey, forms, kept, text};
+use crate::survive::{Survey, forms, kept, scanning, text};
 use crate::terminal::coloured;
 use anyhow::{Context, Result, anyhow, ensure};
 use choice::{check_words, chosen, named, unmatched};
 use clap::Args;
 use described::{Described, described};
 use experiments::Which;
-use files::{Files, files_of, make_folders, read_baseline, write_files};
+use files::Files;
 use invariants::outcomes::Severity;
 use opened::{of_start, open};
 use render::terminal::Paint;
 use repeat::call;
 use scenarios::sandbox::Cut;
+use sim::plan::Plan;
 use sim::text::{counted, quoted};
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -155,7 +157,7 @@ pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit
     let only =
         story.filter(|_| given.is_empty() && !arguments.all).map(|story| vec![story.question.to_owned()]);
     let arguments = &SurviveArgs { only: only.unwrap_or(given), ..arguments.found(program)? };
-    let before = arguments.campaign.baseline.as_deref().map(read_baseline).transpose()?;
+    let before = files::before(&arguments.campaign)?;
     if let Some(from) = &arguments.from {
         ensure!(
             before.is_none() || !arguments.campaign.fail_fast,
@@ -173,7 +175,7 @@ pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit
         return list::list(program, arguments, described);
     }
     crate::run::software::check_release(program, plan)?;
-    make_folders(&files_of(arguments))?;
+    Files::of(arguments).make_folders()?;
     run(program, arguments, described, before.as_deref())
 }
 
@@ -325,19 +327,16 @@ fn run(
     fixes::locate(program, arguments, &system, described.file.as_deref(), &mut answers);
     rehearsed.amend(program, arguments, &system, &described, &asked, &mut answers)?;
     let questions = usize::from(start.answer().is_some()) + asked.len();
-    let adopted = arguments.campaign.adopt.as_ref().map(|_| answers.clone());
+    let before = before.map(|before| survive::released::translated(before, &all));
     let about = About {
-        before: before.map(|before| survive::released::translated(before, &all)).or(adopted),
-        fail_on: arguments.fail_on,
         notes,
         rare: if arguments.only.is_empty() { rare } else { 0 },
-        seconds: begun.elapsed().as_secs(),
-        again: again(program, "survive", arguments),
         file: described.file,
+        ..about(program, arguments, &system.plan, (before, &answers), begun)
     };
     let survey = Survey::of(&system.plan, &start, &answers, questions, &about, call(program));
     // A full disk takes nothing from what is printed.
-    let mut unwritten = show(program, &files_of(arguments), &survey);
+    let mut unwritten = show(program, &Files::of(arguments), &survey);
     if let Some(path) = arguments.campaign.adopt.as_ref().filter(|_| unwritten.is_empty()) {
         let path = path.display().to_string();
         say(
@@ -366,18 +365,31 @@ fn run(
     }
     // Other shards may have tested something.
     let exit = judge(&survey, arguments.campaign.shard.is_none(), arguments.campaign.strict);
-    let exit = fixes::checked(exit, arguments, &asked, &answers);
+    // Among all answers, the one that has stopped it may belong to a known finding.
+    let is_cut = exit == Exit::Success && system.campaign.has_failed_fast() && answers.len() < questions;
+    let exit = fixes::checked(if is_cut { Exit::NothingRan } else { exit }, arguments, &asked, &answers);
     let unmatched = unmatched.iter().map(|why| anyhow!("{why}: correct it, or remove it"));
     Ok(despite(exit, unmatched.chain(got.error).chain(unwritten)))
 }
 
-/// Prints `errors`, and returns the exit code of a survey that would otherwise have `exit`. A finding counts more.
-fn despite(mut exit: Exit, errors: impl IntoIterator<Item = anyhow::Error>) -> Exit {
-    for error in errors {
-        eprintln!("{}", crate::program::render(&error, false));
-        exit = if exit == Exit::Violation { exit } else { crate::program::exit(&error) };
+/// What `arguments` decide of the report on `plan`. With `--adopt`, its `answers` take the place of those `before`.
+fn about(
+    program: &Program,
+    arguments: &SurviveArgs,
+    plan: &Plan,
+    (before, answers): (Option<Vec<Answer>>, &[Answer]),
+    begun: Instant,
+) -> About {
+    let known = &arguments.campaign.known;
+    About {
+        before: before.or_else(|| known.is_adopted.then(|| answers.to_vec())),
+        accepted: known.names(&plan.scenario).cloned().collect(),
+        baseline: known.file.clone(),
+        fail_on: arguments.fail_on,
+        seconds: begun.elapsed().as_secs(),
+        again: again(program, "survive", arguments),
+        ..About::default()
     }
-    exit
 }
 
 fn write_rules(arguments: &SurviveArgs, start: &Start) -> Result<()> {
@@ -405,7 +417,8 @@ fn show(program: &Program, files: &Files<'_>, survey: &Survey<'_>) -> Vec<anyhow
             )
         );
     }
-    let unwritten = write_files(files, survey);
+    let mut unwritten = files.write(survey);
+    unwritten.extend(outputs::write(program, files.flags, scanning::report(survey)));
     match kept::write(&program.common.store, survey) {
         Ok(path) => path.iter().for_each(|path| say(program, &format!("Page: {}", path.display()))),
         Err(error) => eprintln!("warning: the store can't keep the page: {error}"),

@@ -1,7 +1,6 @@
 //! `hogwash test`: finds out what a system is, and runs each strategy that fits it.
 #![expect(clippy::disallowed_types, reason = "people wait in real time")]
 
-mod files;
 mod strategy;
 mod verdict;
 
@@ -82,7 +81,6 @@ pub(crate) fn test(program: &Program, arguments: &TestArgs) -> Result<Exit> {
     test.begun = Instant::now();
     let wanted = Vec::from_iter(BTreeSet::from_iter(arguments.faults.iter().copied()));
     let strategies = fitted(subject.strategies(&wanted), &arguments.campaign)?;
-    let mut files = files::File::all(&arguments.campaign);
     test.announce(subject, &strategies);
     let mut verdict = Verdict { wanted, ..Verdict::default() };
     for (index, strategy) in strategies.iter().enumerate() {
@@ -100,9 +98,6 @@ pub(crate) fn test(program: &Program, arguments: &TestArgs) -> Result<Exit> {
                 test.run(strategy, share_ns, &mut verdict.injected)?
             }
         };
-        if matches!(ended, Ended::With(_)) || !verdict.ended.is_empty() && ended == Ended::OutOfTime {
-            files.iter_mut().try_for_each(files::File::join)?;
-        }
         verdict.ended.push((strategy.clone(), ended));
     }
     match verdict.lines() {
@@ -113,9 +108,8 @@ pub(crate) fn test(program: &Program, arguments: &TestArgs) -> Result<Exit> {
     Ok(verdict.exit())
 }
 
-/// Those of `strategies` that suit the flags. A merge joins the shards of one strategy, and a baseline has one format.
+/// Those of `strategies` that suit the flags. A merge joins the shards of one strategy.
 fn fitted(mut strategies: Vec<Strategy>, flags: &CampaignArgs) -> Result<Vec<Strategy>> {
-    let is_survey = |strategy: &Strategy| matches!(strategy, Strategy::Survey(_));
     if flags.shard.is_some() {
         // A sweep has the faults of seeds and partitions one at a time too.
         if strategies.iter().any(|strategy| matches!(strategy, Strategy::Sweep(_))) {
@@ -124,15 +118,6 @@ fn fitted(mut strategies: Vec<Strategy>, flags: &CampaignArgs) -> Result<Vec<Str
         ensure!(
             strategies.len() <= 1,
             "`--shard` takes one survey: name one kind in `--faults`, or use `survive --only`"
-        );
-    }
-    if flags.baseline.is_some() || flags.adopt.is_some() {
-        if !strategies.iter().all(is_survey) {
-            strategies.retain(|strategy| !is_survey(strategy));
-        }
-        ensure!(
-            strategies.iter().filter(|strategy| is_survey(strategy)).count() <= 1,
-            "a baseline belongs to one survey: name one kind in `--faults`, or use `survive --only`"
         );
     }
     Ok(strategies)

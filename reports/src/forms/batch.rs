@@ -1,16 +1,14 @@
-//! Reports a batch to people and CI: failures by scenario, JUnit XML with a case per run, GitHub annotations and summary.
-#![expect(clippy::disallowed_methods, reason = "reports are written to the machine's disk")]
+//! Reports a batch to people and CI: failures by scenario, JUnit XML with a case per run, and a summary in Markdown.
 
 mod findings;
 
-use crate::forms::github;
-use crate::forms::spool::{Spool, Text};
+use crate::baseline::{self, Acceptance};
+use crate::junit::{self, Case, CaseResult, Problem};
 use crate::lost;
 use crate::run::conclusion::listed;
 use crate::run::reproduce::{Started, is_file, quoted};
 use crate::run::words::brief;
 use invariants::outage::Outage;
-use render::junit::{self, Case, Counts, Outcome, Problem};
 use render::markdown;
 use scenarios::expectation::Judgement;
 use scenarios::fuzz::{Run, RunResult, Summary};
@@ -19,26 +17,18 @@ use sim::text::counted;
 use sim::text::harmless;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
-use std::fs::File;
-use std::io::{self, BufWriter, Write as _};
-use std::path::Path;
 
 /// Maximum number of laws in a failure's first line.
 const LAWS_MOST: usize = 4;
-
-/// GitHub's limit on annotations per kind and step.
-const ANNOTATIONS_MOST: usize = 10;
 
 /// Failed runs with one cause.
 pub(crate) struct Failure {
     /// The scenario, with its variant.
     pub(crate) target: String,
-    /// The scenario's file, if it is in the repository.
-    pub(crate) file: Option<String>,
     /// The broken laws, the root first. Empty if the runs didn't end normally, or served nobody.
     pub(crate) laws: Vec<String>,
-    /// That of the root's violation.
-    pub(crate) fingerprint: Option<String>,
+    /// The fingerprints of its violations, the root's first.
+    pub(crate) acceptance: Acceptance,
     /// Whether the baseline has all its violations.
     pub(crate) is_known: bool,
     /// The root's violation, or why the runs didn't end normally.
@@ -87,12 +77,9 @@ impl Failure {
 }
 
 /// The runs of one scenario and variant.
-#[derive(Default)]
 struct Suite {
-    cases: Text,
+    cases: junit::Suite,
     runs: u64,
-    counts: Counts,
-    untried: u64,
 }
 
 /// The summary of a batch.
@@ -108,46 +95,50 @@ pub(crate) struct Batch<'a> {
     /// How often each name of a guided run or a strike was given. Several can have one seed.
     guided: BTreeMap<String, u64>,
     suites: BTreeMap<String, Suite>,
-    /// The JUnit file, if wanted, and what waits for it.
-    junit: Option<(&'a Path, Spool)>,
+    /// Whether a JUnit file is wanted. Without one, nobody sees the runs one by one.
+    wants_cases: bool,
 }
 
 /// Scenario and variant, for titles.
 pub(crate) fn target(run: &Run) -> String {
-    let variant = run.variant.as_ref().map_or(String::new(), |variant| format!(" ({variant})"));
-    format!("{}{variant}", run.scenario)
+    baseline::subject(&run.scenario, run.variant.as_deref())
+}
+
+/// What accepts these `violations` of `run`.
+pub(crate) fn acceptance<'a>(run: &Run, violations: impl IntoIterator<Item = &'a Broken>) -> Acceptance {
+    Acceptance::new(&target(run), violations.into_iter().map(|broken| broken.fingerprint.clone()))
+}
+
+/// Whether `run` fails only in ways that the baseline of its batch has. One that didn't end, or served nobody, is never known.
+pub(crate) fn is_known(started: &Started, run: &Run, result: &RunResult) -> bool {
+    let RunResult::Ended(summary) = result else { return false };
+    let fails = |one: &&Broken| summary.judgements.get(&one.invariant) == Some(&Judgement::Unexpected);
+    summary.shows_nothing().is_none()
+        && started.baseline.has(&acceptance(run, summary.violations.iter().filter(fails)))
 }
 
 impl<'a> Batch<'a> {
-    /// With `junit`, writes a JUnit file there in the end.
     pub(crate) fn new(
         summary: &'a Summary,
         failures: Vec<Failure>,
-        junit: Option<&'a Path>,
+        wants_cases: bool,
         started: &'a Started,
         call: String,
     ) -> Self {
-        let spool = |path: &Path| {
-            let mut part = path.as_os_str().to_owned();
-            part.push(".part");
-            Spool::new(part.into())
-        };
-        let junit = junit.map(|path| (path, spool(path)));
         let (unchecked, guided, suites) = Default::default();
-        Self { summary, failures, longest: None, unchecked, started, call, guided, suites, junit }
+        Self { summary, failures, longest: None, unchecked, started, call, guided, suites, wants_cases }
     }
 
     /// Adds a run. It `is_missed` if its faults never happened.
     #[expect(clippy::cast_precision_loss, reason = "milliseconds are shown")]
-    pub(crate) fn add(&mut self, run: &Run, result: &RunResult, is_missed: bool) -> io::Result<()> {
-        let target = target(run);
+    pub(crate) fn add(&mut self, run: &Run, result: &RunResult, is_missed: bool) {
         if let RunResult::Ended(summary) = result {
             summary.outage.iter().for_each(|outage| self.note_outage(run, *outage));
             summary.unchecked.iter().for_each(|why| self.note_unchecked(run, why));
         }
-        if self.junit.is_none() {
-            self.suites.entry(target).or_default().runs += 1;
-            return Ok(());
+        self.suite(run).runs += 1;
+        if !self.wants_cases {
+            return;
         }
         let mut seconds = 0.0;
         let again = |message: &str| {
@@ -167,28 +158,35 @@ impl<'a> Batch<'a> {
                     lines.collect::<Vec<_>>().join("\n")
                 };
                 match (broken.is_empty(), expected.is_empty()) {
-                    (false, _)
-                        if self.started.baseline.as_ref().is_some_and(|own| own.has_run(run, result)) =>
-                    {
-                        Outcome::Skipped(format!("as in the baseline: {}", lines(&broken)))
+                    (false, _) if is_known(self.started, run, result) => {
+                        CaseResult::Skipped(format!("as in the baseline: {}", lines(&broken)))
                     }
-                    (false, _) => Outcome::Failure(again(&lines(&broken))),
-                    (true, false) => Outcome::Skipped(format!("known failure: {}", lines(&expected))),
+                    (false, _) => CaseResult::Failure(again(&lines(&broken))),
+                    (true, false) => CaseResult::Skipped(format!("known failure: {}", lines(&expected))),
                     (true, true) => match (summary.shows_nothing(), summary.undecided().next()) {
-                        (Some(why), _) => Outcome::Error(again(&format!("nothing served: {why}"))),
-                        (None, Some(law)) => Outcome::Skipped(format!("{law} is undecided")),
-                        (None, None) if is_missed => Outcome::Skipped("its fault never happened".to_owned()),
-                        (None, None) => Outcome::Passed,
+                        (Some(why), _) => CaseResult::Error(again(&format!("nothing served: {why}"))),
+                        (None, Some(law)) => CaseResult::Skipped(format!("{law} is undecided")),
+                        (None, None) if is_missed => {
+                            CaseResult::Skipped("its fault never happened".to_owned())
+                        }
+                        (None, None) => CaseResult::Passed,
                     },
                 }
             }
-            RunResult::CutOff(cut) => Outcome::Error(again(&cut.to_string())),
-            RunResult::Bug(message) => Outcome::Error(again(&format!("this is a bug in hogwash: {message}"))),
+            RunResult::CutOff(cut) => CaseResult::Error(again(&cut.to_string())),
+            RunResult::Bug(message) => {
+                CaseResult::Error(again(&format!("this is a bug in hogwash: {message}")))
+            }
             RunResult::NotDeterministic { .. } => {
-                Outcome::Failure(again("not deterministic: a second run had another history"))
+                CaseResult::Failure(again("not deterministic: a second run had another history"))
             }
         };
-        self.case(run, outcome, seconds)
+        self.case(run, outcome, seconds);
+    }
+
+    fn suite(&mut self, run: &Run) -> &mut Suite {
+        let new = |name: &String| Suite { cases: junit::Suite::of(name, []), runs: 0 };
+        self.suites.entry(target(run)).or_insert_with_key(new)
     }
 
     fn note_unchecked(&mut self, run: &Run, why: &str) {
@@ -217,27 +215,17 @@ impl<'a> Batch<'a> {
         Some(format!("longest outage: {outage}, in {}, seed {}", target(run), run.seed))
     }
 
-    /// Adds runs that weren't tried. Without a JUnit file, nobody sees them one by one.
-    pub(crate) fn add_untried(&mut self, runs: &[Run]) -> io::Result<()> {
-        if self.junit.is_none() {
-            return Ok(());
+    /// Adds runs that weren't tried.
+    pub(crate) fn add_untried(&mut self, runs: &[Run]) {
+        for run in if self.wants_cases { runs } else { &[] } {
+            self.case(run, CaseResult::Skipped("not tried".to_owned()), 0.0);
         }
-        for run in runs {
-            self.case(run, Outcome::Skipped("not tried".to_owned()), 0.0)?;
-            self.suites.entry(target(run)).or_default().untried += 1;
-        }
-        Ok(())
     }
 
-    fn case(&mut self, run: &Run, outcome: Outcome, seconds: f64) -> io::Result<()> {
-        let target = target(run);
+    fn case(&mut self, run: &Run, result: CaseResult, seconds: f64) {
         let output = self.started.seed_of_commit.map(|_| format!("seed {}\n", run.seed)).unwrap_or_default();
-        let case = Case { class: class(&target), name: self.name(run), seconds, outcome, output };
-        let suite = self.suites.entry(target).or_default();
-        suite.runs += 1;
-        suite.counts = suite.counts.with(&case);
-        let Some((_, spool)) = &mut self.junit else { return Ok(()) };
-        spool.add(&mut suite.cases, &case.xml())
+        let case = Case { class: class(&target(run)), name: self.name(run), seconds, result, output };
+        self.suite(run).cases.add(&case);
     }
 
     /// The run's name: unique by itself, because some readers ignore the class and others the suite, and the same for each commit,
@@ -261,39 +249,35 @@ impl<'a> Batch<'a> {
         if *times == 1 { name } else { format!("{name} {times}") }
     }
 
-    /// Writes the JUnit file, if wanted: a suite per scenario and variant, and a case per run.
-    pub(crate) fn write_junit(&mut self) -> io::Result<()> {
-        let Some((path, mut spool)) = self.junit.take() else { return Ok(()) };
-        // For each suite: the cases of its runs, and its other cases.
-        let mut parts: Vec<(&str, Option<&Suite>, Vec<Case>)> =
-            self.suites.iter().map(|(target, suite)| (&**target, Some(suite), self.unseen(target))).collect();
-        parts.extend(self.started.unreadable.iter().map(|(path, why)| {
-            let error = Outcome::Error(Problem::new("unreadable", why.clone()));
-            (&**path, None, vec![case_without_run(path, path.clone(), error)])
-        }));
-        let lost = Vec::from_iter(self.summary.lost_shards.iter().copied().map(lost::case));
-        parts.extend((!lost.is_empty()).then_some(("shards", None, lost)));
-        let suites = parts.iter().map(|(name, runs, others)| {
-            let suite = junit::Suite::of(name, others);
-            junit::Suite { counts: runs.map_or(suite.counts, |runs| runs.counts.and(suite.counts)), ..suite }
-        });
-        let mut file = BufWriter::new(File::create(path)?);
-        junit::write(&mut file, "hogwash fuzz", &suites.collect::<Vec<_>>(), |index, file| {
-            let (_, runs, others) = &parts[index];
-            runs.iter().try_for_each(|runs| spool.write(&runs.cases, file))?;
-            others.iter().try_for_each(|case| file.write_all(case.xml().as_bytes()))
-        })?;
-        file.flush()
+    /// Takes the JUnit suite of each scenario and variant, and adds what fails without being a run.
+    fn take_suites(&mut self) -> Vec<junit::Suite> {
+        let mut all = Vec::new();
+        for (target, suite) in &mut self.suites {
+            for (of, law) in self.summary.missing.iter().filter(|(of, _)| plain(of) == *target) {
+                let failure = CaseResult::Failure(Problem::new("missing", missing(of, law)));
+                suite.cases.add(&Case::new(
+                    &class(target),
+                    &format!("{target}: some seed breaks {law}"),
+                    failure,
+                ));
+            }
+            all.push(std::mem::replace(&mut suite.cases, junit::Suite::of(target, [])));
+        }
+        for (path, why) in &self.started.unreadable {
+            let error = CaseResult::Error(Problem::new("unreadable", why.clone()));
+            all.push(junit::Suite::of(path, [Case::new(&class(path), path, error)]));
+        }
+        let lost = &self.summary.lost_shards;
+        all.extend(
+            (!lost.is_empty()).then(|| junit::Suite::of("shards", lost.iter().copied().map(lost::case))),
+        );
+        all
     }
 
-    /// A failed case for each violation that some seed of `target` must show and none did.
-    fn unseen(&self, target: &str) -> Vec<Case> {
-        let of_target = self.summary.missing.iter().filter(|(of, _)| plain(of) == target);
-        let case = |(of, law): &(String, String)| {
-            let failure = Outcome::Failure(Problem::new("missing", missing(of, law)));
-            case_without_run(target, format!("{target}: some seed breaks {law}"), failure)
-        };
-        of_target.map(case).collect()
+    /// The command that accepts `one`, unless it is known or can't be.
+    pub(crate) fn accepting(&self, one: &Failure) -> Option<String> {
+        (!one.is_known && !one.acceptance.names.is_empty())
+            .then(|| one.acceptance.command(self.started.baseline.file.as_deref()))
     }
 
     /// The end of the log: the longest outage, the unchecked runs, and the failures.
@@ -320,6 +304,7 @@ impl<'a> Batch<'a> {
             lines.extend(one.cause.iter().map(|cause| format!("     {cause}")));
             lines.extend(one.outage.map(|outage| format!("     outage: {outage}")));
             lines.extend(one.which().map(|seeds| format!("     {seeds}")));
+            lines.extend(self.accepting(one).map(|command| format!("     Accept with: {command}")));
             lines.push(format!("     Reproduce with: {}", one.reproduce));
             lines.extend(one.page.iter().map(|page| format!("     Page: {page}")));
         }
@@ -349,7 +334,7 @@ impl<'a> Batch<'a> {
         let unit = if one.first.strike.is_some() { "run" } else { "seed" };
         match self.suites.get(&one.target) {
             Some(suite) if suite.runs > 0 => {
-                format!("{} of {}", one.runs, counted(suite.runs - suite.untried, unit))
+                format!("{} of {}", one.runs, counted(suite.runs, unit))
             }
             _ => counted(one.runs, unit),
         }
@@ -367,35 +352,13 @@ impl<'a> Batch<'a> {
         unreadable.chain(unseen).chain(lost).collect()
     }
 
-    /// GitHub workflow commands: an error for each failure.
-    pub(crate) fn annotations(&self) -> String {
-        let of_runs = self.failures.iter().map(|one| {
-            let title = format!("{}: {}", one.target, one.headline(&counted(one.runs, "seed")));
-            let message = format!("{}\nReproduce with: {}", one.message, one.reproduce);
-            github::annotation(
-                if one.is_known { "warning" } else { "error" },
-                one.file.as_deref(),
-                &title,
-                &message,
-            )
-        });
-        let others = self.other_failures();
-        let others = others.iter().map(|(title, message)| github::annotation("error", None, title, message));
-        let mut all: Vec<String> = of_runs.chain(others).collect();
-        if all.len() > ANNOTATIONS_MOST {
-            let more = all.split_off(ANNOTATIONS_MOST - 1).len();
-            all.push(format!("::error::{more} more failures are in the log\n"));
-        }
-        all.concat()
-    }
-
     /// The number of runs by result, of files that can't be read, and of failures that the baseline lacks.
     pub(crate) fn outcome(&self) -> String {
         let mut text = outcome(self.summary);
         if !self.started.unreadable.is_empty() {
             let _ = write!(text, "; {} can't be read", counted(self.started.unreadable.len(), "regression"));
         }
-        if self.started.baseline.is_some() {
+        if self.started.baseline.is_used() {
             let _ = match self.failures.iter().filter(|one| !one.is_known && !one.is_error).count() {
                 0 => write!(text, "; nothing is worse than the baseline"),
                 new => write!(text, "; the baseline lacks {}", counted(new, "failure")),
@@ -405,7 +368,7 @@ impl<'a> Batch<'a> {
     }
 
     /// The summary in Markdown.
-    pub(crate) fn markdown(&self) -> String {
+    fn markdown(&self) -> String {
         let mut text = format!("### hogwash: {}\n\n", self.outcome());
         if let Some(outage) = self.longest_outage() {
             let _ = writeln!(text, "{}\n", markdown::escaped(&outage));
@@ -430,10 +393,6 @@ impl<'a> Batch<'a> {
         let _ = write!(text, "\n{}", markdown::block(&Vec::from_iter(commands).join("\n")));
         text
     }
-}
-
-fn case_without_run(target: &str, name: String, outcome: Outcome) -> Case {
-    Case { class: class(target), name, seconds: 0.0, outcome, output: String::new() }
 }
 
 /// An expected violation that no seed showed. `target` is as in `Summary::missing`.

@@ -1,5 +1,6 @@
 //! Results on GitHub: annotations and a job summary.
 
+use crate::finding::{Place, Report};
 use crate::run::analyses;
 use crate::run::analysis::Subject;
 use crate::run::happened::Happened;
@@ -50,6 +51,35 @@ pub fn annotations(run: &PastRun, reproduce: &str) -> String {
     lines
 }
 
+/// Workflow commands: an error for each finding that fails, a warning for each other one, and a notice for each note.
+pub(crate) fn of_report(report: &Report) -> String {
+    let at = |level, place: &Place, title: &str, message: &str| {
+        let line = place.line.map(|line| format!("line={line},")).unwrap_or_default();
+        format!(
+            "::{level} file={},{line}title={}::{}\n",
+            property(&place.file),
+            property(title),
+            data(message)
+        )
+    };
+    let findings = |level, fails: bool| {
+        let own = report.findings.iter().filter(move |one| one.fails == fails);
+        own.map(move |one| at(level, &one.place, &one.headline, &one.evidence.join("\n")))
+    };
+    let gaps = report.incompleteness.iter().map(|why| annotation("warning", None, "hogwash", why));
+    let notes = report.notes.iter().map(|note| at("notice", &note.place, "hogwash", &note.text));
+    let limited = |level: &str, mut all: Vec<String>| {
+        if all.len() > ANNOTATIONS_MOST {
+            let more = all.split_off(ANNOTATIONS_MOST - 1).len();
+            all.push(format!("::{level}::{more} more are in the log\n"));
+        }
+        all.concat()
+    };
+    limited("error", findings("error", true).collect())
+        + &limited("warning", gaps.chain(findings("warning", false)).collect())
+        + &limited("notice", notes.collect())
+}
+
 /// The verdict of a broken law, compared with the expected one.
 fn verdict(run: &PastRun, law: &str) -> String {
     let word = run.capsule.verdicts.get(law).map_or("broken", |verdict| verdict.word());
@@ -66,7 +96,7 @@ pub(crate) fn file(scenario: &str, origin: Option<&str>) -> Option<String> {
 }
 
 /// A workflow command, beside `file` if there is one.
-pub(crate) fn annotation(command: &str, file: Option<&str>, title: &str, message: &str) -> String {
+fn annotation(command: &str, file: Option<&str>, title: &str, message: &str) -> String {
     let file = file.map_or(String::new(), |file| format!("file={},", property(file)));
     format!("::{command} {file}title={}::{}\n", property(title), data(message))
 }

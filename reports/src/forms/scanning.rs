@@ -1,6 +1,6 @@
 //! Findings on the lines of a pull request: SARIF 2.1.0, and GitLab's Code Quality report.
 
-use crate::finding::{Finding, Findings, Note, Place, Rule, repository};
+use crate::finding::{Finding, Note, Place, Report, Rule, repository};
 use invariants::outcomes::Severity;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde_json::{Value, json};
@@ -12,7 +12,7 @@ const IN_URI: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'.').remove(b'-
 /// GitHub shows this beside each alert.
 const HELP: &str = "hogwash found this in a simulation of your system. The message says what happened.";
 
-fn invocation(Findings { incompleteness, caveats, .. }: &Findings) -> Value {
+fn invocation(Report { incompleteness, caveats, .. }: &Report) -> Value {
     let all =
         incompleteness.iter().map(|text| ("error", text)).chain(caveats.iter().map(|text| ("note", text)));
     let all = Vec::from_iter(all.map(|(level, text)| json!({"level": level, "message": message(text)})));
@@ -47,9 +47,9 @@ fn location(Place { file, line, function, code }: &Place) -> Value {
 fn result(finding: &Finding) -> Value {
     let fingerprint = finding.fingerprint();
     let mut result = json!({
-        "ruleId": finding.harm.rule.id,
+        "ruleId": finding.rule.id,
         "level": if finding.fails { "error" } else { "warning" },
-        "message": message(&format!("{}.\n{}", finding.harm.headline, finding.evidence.join("\n"))),
+        "message": message(&format!("{}.\n{}", finding.headline, finding.evidence.join("\n"))),
         "locations": [location(&finding.place)],
         "properties": {"severity": finding.severity, "run": finding.run},
         // GitHub reads only the second. Its own hash of the line would join findings on the file of the system.
@@ -67,8 +67,8 @@ fn result(finding: &Finding) -> Value {
     result
 }
 
-pub(crate) fn sarif(findings: &Findings) -> String {
-    let Findings { all, notes, help, .. } = findings;
+pub(crate) fn sarif(report: &Report) -> String {
+    let Report { findings: all, notes, help, .. } = report;
     let note = |Note { rule, place, text, fingerprint }: &Note| {
         json!({
             "ruleId": rule.id,
@@ -78,7 +78,7 @@ pub(crate) fn sarif(findings: &Findings) -> String {
             "partialFingerprints": {"primaryLocationLineHash": fingerprint},
         })
     };
-    let rules = all.iter().map(|one| &one.harm.rule).chain(notes.iter().map(|one| &one.rule));
+    let rules = all.iter().map(|one| &one.rule).chain(notes.iter().map(|one| &one.rule));
     let rules = BTreeMap::from_iter(rules.map(|Rule { id, meaning }| (id, meaning)));
     let rules = rules.iter().map(|(id, meaning)| {
         json!({
@@ -92,14 +92,14 @@ pub(crate) fn sarif(findings: &Findings) -> String {
     let driver =
         json!({"name": "hogwash", "version": env!("CARGO_PKG_VERSION"), "rules": Vec::from_iter(rules)});
     let results = Vec::from_iter(all.iter().map(result).chain(notes.iter().map(note)));
-    let run = json!({"tool": {"driver": driver}, "invocations": [invocation(findings)], "results": results});
+    let run = json!({"tool": {"driver": driver}, "invocations": [invocation(report)], "results": results});
     format!(
         "{:#}\n",
         json!({"$schema": "https://json.schemastore.org/sarif-2.1.0.json", "version": "2.1.0", "runs": [run]})
     )
 }
 
-pub(crate) fn code_quality(findings: &Findings) -> String {
+pub(crate) fn code_quality(report: &Report) -> String {
     let issue = |description: &str, rule: &str, fingerprint: &str, severity: &str, place: &Place| {
         json!({
             "description": sim::text::harmless(description),
@@ -109,25 +109,24 @@ pub(crate) fn code_quality(findings: &Findings) -> String {
             "location": {"path": place.file, "lines": {"begin": place.line.unwrap_or(1)}},
         })
     };
-    let all = findings.all.iter().map(|finding @ Finding { harm, place, .. }| {
+    let all = report.findings.iter().map(|finding @ Finding { rule, headline, gist, place, .. }| {
         let severity = match finding.severity {
             _ if !finding.fails => "minor",
             Severity::High => "critical",
             _ => "major",
         };
-        let description =
-            harm.gist.iter().fold(harm.headline.clone(), |start, gist| format!("{start}: {gist}"));
-        let mut issue = issue(&description, &harm.rule.id, &finding.fingerprint(), severity, place);
+        let description = gist.iter().fold(headline.clone(), |start, gist| format!("{start}: {gist}"));
+        let mut issue = issue(&description, &rule.id, &finding.fingerprint(), severity, place);
         issue["content"] = json!({"body": render::markdown::block(&finding.evidence.join("\n"))});
         issue
     });
-    let notes = findings
+    let notes = report
         .notes
         .iter()
         .map(|note| issue(&note.text, &note.rule.id, &note.fingerprint, "info", &note.place));
-    let incomplete = findings.incompleteness.iter().map(|why| {
-        let fingerprint = Digest::of(format!("{} {why}", findings.subject).as_bytes()).to_string();
-        issue(why, "incomplete", &fingerprint, "info", &Place::of(findings.file.clone()))
+    let incomplete = report.incompleteness.iter().map(|why| {
+        let fingerprint = Digest::of(format!("{} {why}", report.subject).as_bytes()).to_string();
+        issue(why, "incomplete", &fingerprint, "info", &Place::of(report.file.clone()))
     });
     format!("{:#}\n", Value::from_iter(all.chain(notes).chain(incomplete)))
 }

@@ -28,6 +28,6 @@ pub(super) fn run(_: &Program, _: ApplicationVerb) -> Result<Exit> {
     bail!(programs::effects::lean_lacks("this command"))
 }
 
-pub(super) fn merge_survey(_: &Program, _: &MergeArgs, _: &[Store]) -> Option<Result<Exit>> {
+pub(super) fn merge(_: &Program, _: &MergeArgs, _: &[Store]) -> Option<Result<Exit>> {
     None
 }

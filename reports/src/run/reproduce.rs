@@ -74,8 +74,7 @@ pub(crate) struct Started {
     /// The flags of its compose files, each after a space.
     pub(crate) system: String,
     /// Its known failures.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) baseline: Option<crate::batch::baseline::Baseline>,
+    pub(crate) baseline: crate::baseline::Baseline,
 }
 
 impl Started {

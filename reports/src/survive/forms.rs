@@ -1,8 +1,8 @@
 //! A survey for other programs: JSON lines and JUnit.
 
 use super::{Survey, words};
+use crate::junit::{Case, CaseResult, Problem, Suite};
 use invariants::release::Release;
-use render::junit::{self, Case, Problem, Suite};
 use serde_json::{Value, json};
 use survive::answer::{Answer, Outcome};
 use survive::cluster::stand_ins;
@@ -32,7 +32,8 @@ pub(crate) fn findings(survey: &Survey<'_>) -> Vec<Value> {
             "differences": finding.broken.map_or(&[][..], |broken| &broken.differences),
             "state": setup.map(|setup| &setup.state), "requests": setup.map(|setup| &setup.requests),
             "schedule": setup.map(|setup| &setup.schedule),
-            "fails": finding.severity <= survey.fail_on, "is-new": survey.is_failed_by(&finding)})
+            "fails": finding.severity <= survey.fail_on, "is-new": survey.is_failed_by(&finding),
+            "accept-with": survey.accepting(&finding)})
     });
     lines.collect()
 }
@@ -57,56 +58,51 @@ pub(crate) fn end(survey: &Survey<'_>) -> Value {
 }
 
 /// A case for each question.
-pub(crate) fn junit(survey: &Survey<'_>) -> String {
+pub(super) fn junit(survey: &Survey<'_>) -> Suite {
     let replaced = Vec::from_iter(stand_ins::all(survey.plan)).join(", ");
     let case = |answer: &Answer| Case {
         class: survey.plan.scenario.clone(),
         name: answer.question.clone(),
         seconds: 0.0,
-        outcome: outcome(survey, answer),
+        result: result(survey, answer),
         output: if replaced.is_empty() { String::new() } else { format!("stand-ins replace {replaced}") },
     };
     let left = survey.questions.saturating_sub(survey.answers.len());
     let unfinished = (left > 0).then(|| Case {
         name: "the survey is finished".to_owned(),
-        outcome: junit::Outcome::Skipped(format!(
+        result: CaseResult::Skipped(format!(
             "not judged: {left} of {} questions have no answer",
             survey.questions
         )),
         ..case(&Answer::default())
     });
     let lost = survey.lost.iter().copied().map(crate::lost::case);
-    let cases: Vec<Case> = survey.answers.iter().map(case).chain(unfinished).chain(lost).collect();
-    junit::document("hogwash survive", Suite::of(&survey.plan.scenario, &cases), &cases)
+    Suite::of(&survey.plan.scenario, survey.answers.iter().map(case).chain(unfinished).chain(lost))
 }
 
-fn outcome(survey: &Survey<'_>, answer: &Answer) -> junit::Outcome {
+fn result(survey: &Survey<'_>, answer: &Answer) -> CaseResult {
     if let Some(limit) = answer.limit {
-        return junit::Outcome::Error(Problem::new("limit", limit.to_string()));
+        return CaseResult::Error(Problem::new("limit", limit.to_string()));
     }
     match answer.outcome {
-        Outcome::Survived => junit::Outcome::Passed,
+        Outcome::Survived => CaseResult::Passed,
         Outcome::NoEffect | Outcome::NotTested | Outcome::Undecided | Outcome::NotJudged => {
-            junit::Outcome::Skipped(format!("{}: {}", answer.brief(), survey.remarks(answer).join("; ")))
+            CaseResult::Skipped(format!("{}: {}", answer.brief(), survey.remarks(answer).join("; ")))
         }
         Outcome::Failed if !survey.is_severe(answer) => {
             let severity = answer.severity().map_or("", |severity| severity.word());
             let unseen = String::from_iter(answer.unseen.iter().map(|why| format!("; not judged: {why}")));
-            junit::Outcome::Skipped(format!("{severity}, doesn't fail: {}{unseen}", answer.causes.join("; ")))
+            CaseResult::Skipped(format!("{severity}, doesn't fail: {}{unseen}", answer.causes.join("; ")))
         }
         Outcome::Failed if !survey.fails(answer) => {
-            junit::Outcome::Skipped(format!("as in the baseline: {}", answer.brief()))
+            CaseResult::Skipped(format!("as in the baseline: {}", answer.brief()))
         }
         Outcome::Failed => {
             let saw = format!("users saw: {}", words::saw(answer));
             let tried = answer.safeguards.iter().map(words::tried).collect();
             let text =
                 [vec![saw], answer.causes.clone(), tried, vec![survey.command(answer)]].concat().join("\n");
-            junit::Outcome::Failure(Problem {
-                kind: "not-survived".to_owned(),
-                message: answer.brief(),
-                text,
-            })
+            CaseResult::Failure(Problem { kind: "not-survived".to_owned(), message: answer.brief(), text })
         }
     }
 }

@@ -1,7 +1,7 @@
-//! The findings of a survey, with their lines of code.
+//! The report of a survey for CI: its findings with their lines of code.
 
-use super::{Survey, reach, story, words};
-use crate::finding::{self, Findings, Harm, Note, Place, Rule, in_repository};
+use super::{Survey, forms, markdown, never_works, reach, story, words};
+use crate::finding::{self, Note, Place, Report, Rule, in_repository, incomplete};
 use sim::history::Digest;
 use sim::text::counted;
 use std::collections::BTreeMap;
@@ -9,7 +9,6 @@ use std::path::Path;
 use survive::answer::Outcome;
 use survive::cause::Cause;
 use survive::finding::Finding;
-use survive::start::Start;
 use survive::story::{Location, Step, Story};
 
 const HELP: &str =
@@ -65,9 +64,7 @@ fn incompleteness(survey: &Survey<'_>) -> Option<String> {
         format!("shard {shard} has left no answer")
     } else if survey.lacks_application() {
         "stand-ins ran in place of the application".to_owned()
-    } else if survey.answers.iter().any(|answer| answer.id == Start::ID && answer.has_failed())
-        && survey.answers.len() == 1
-    {
+    } else if never_works(survey.answers) {
         "the system fails even without faults".to_owned()
     } else if let Some(warning) = survey.start.unmatched.first() {
         warning.clone()
@@ -80,7 +77,7 @@ fn incompleteness(survey: &Survey<'_>) -> Option<String> {
     } else {
         return None;
     };
-    Some(format!("The survey is incomplete: {why}. A finding that is absent here may not be fixed."))
+    Some(incomplete("survey", &why))
 }
 
 /// All of `finding` below its headline.
@@ -117,7 +114,7 @@ fn unreached(survey: &Survey<'_>) -> Vec<Note> {
     survey.reach().into_iter().flat_map(reach::annotations).filter_map(note).collect()
 }
 
-pub(crate) fn findings(survey: &Survey<'_>) -> Findings {
+pub(crate) fn report(survey: &Survey<'_>) -> Report {
     let subject = &survey.plan.scenario;
     let file = survey.file.and_then(in_repository).unwrap_or_else(|| subject.clone());
     let step = |step: &Step| {
@@ -127,12 +124,10 @@ pub(crate) fn findings(survey: &Survey<'_>) -> Findings {
         let story = finding.story.as_ref();
         finding::Finding {
             subject: subject.clone(),
-            harm: Harm {
-                rule: Rule { id: rule(finding), meaning: meaning(&finding.cause) },
-                key: finding.cause.key(),
-                headline: words::headline(finding),
-                gist: story.map(|story| format!("{}. Usual fix: {}", story.wrong.join("; "), story.fix)),
-            },
+            rule: Rule { id: rule(finding), meaning: meaning(&finding.cause) },
+            key: finding.cause.key(),
+            headline: words::headline(finding),
+            gist: story.map(|story| format!("{}. Usual fix: {}", story.wrong.join("; "), story.fix)),
             severity: finding.severity,
             evidence: details(survey, finding),
             run: survey.command(finding.answers[0]),
@@ -141,13 +136,17 @@ pub(crate) fn findings(survey: &Survey<'_>) -> Findings {
             fails: survey.is_failed_by(finding),
         }
     };
-    Findings {
-        all: survey.findings().iter().map(of).collect(),
+    Report {
+        title: "hogwash survive".to_owned(),
+        findings: survey.findings().iter().map(of).collect(),
         subject: subject.clone(),
         file,
         notes: unreached(survey),
         incompleteness: incompleteness(survey),
         caveats: survey.caveats(),
         help: HELP,
+        suites: vec![forms::junit(survey)],
+        markdown: markdown::markdown(survey),
+        adoption: forms::json_lines(survey),
     }
 }

@@ -37,7 +37,10 @@ fn a_page_lists_all_findings_before_it_tells_any() {
 
 #[test]
 fn junit_says_that_a_survey_is_unfinished() {
-    assert!(shown(forms::junit).contains("not judged: 2 of 10 questions have no answer"));
+    assert!(
+        shown(|survey| crate::junit::document(forms::junit(survey)))
+            .contains("not judged: 2 of 10 questions have no answer")
+    );
 }
 
 #[test]

@@ -2,8 +2,10 @@
 
 use super::{Group, Survey, stages, story, words};
 use render::terminal::Paint;
+use sim::text::harmless;
 use std::fmt::Write;
 use survive::answer::{Answer, Outcome};
+use survive::finding::Finding;
 
 /// There are many aimed questions, and findings name those that fail, so they are only counted unless it `is_verbose`.
 pub(crate) fn text(survey: &Survey<'_>, paint: Paint, is_verbose: bool) -> String {
@@ -67,25 +69,31 @@ fn findings(text: &mut String, survey: &Survey<'_>, paint: Paint, is_verbose: bo
         let headline =
             if survey.is_failed_by(finding) { paint.bad(&headline) } else { paint.doubtful(&headline) };
         let _ = writeln!(text, "{rank:2}. {headline}  [{}]", survey.label(finding));
-        if !(*is_told || is_verbose) {
-            continue;
+        if *is_told || is_verbose {
+            lines(text, "      ", details(survey, finding));
         }
-        if let Some(told) = &finding.story {
-            lines(text, "      ", story::lines(survey, finding, told));
-            continue;
-        }
-        let tried = finding.safeguards.iter().map(words::tried);
-        let details = [words::when(finding)].into_iter().chain(finding.evidence.clone()).chain(tried);
-        let patch = words::patch(finding)
-            .into_iter()
-            .flat_map(str::lines)
-            .map(|line| format!("    {}", sim::text::harmless(line)));
-        let lead = words::patch(finding).map(|_| "To fix it, apply this:".to_owned());
-        lines(text, "      ", details.chain(lead).chain(patch).chain([survey.command(finding.answers[0])]));
+        lines(
+            text,
+            "      ",
+            survey.accepting(finding).map(|command| harmless(&format!("Accept with: {command}"))),
+        );
     }
     if !is_verbose && all.iter().any(|(_, is_told)| !is_told) {
         text.push_str("`-v` and `--html FILE` tell all findings in full\n");
     }
+}
+
+/// All of `finding` below its headline.
+fn details(survey: &Survey<'_>, finding: &Finding<'_>) -> Vec<String> {
+    if let Some(told) = &finding.story {
+        return story::lines(survey, finding, told);
+    }
+    let tried = finding.safeguards.iter().map(words::tried);
+    let details = [words::when(finding)].into_iter().chain(finding.evidence.clone()).chain(tried);
+    let patch =
+        words::patch(finding).into_iter().flat_map(str::lines).map(|line| format!("    {}", harmless(line)));
+    let lead = words::patch(finding).map(|_| "To fix it, apply this:".to_owned());
+    details.chain(lead).chain(patch).chain([survey.command(finding.answers[0])]).collect()
 }
 
 fn lines(text: &mut String, indent: &str, lines: impl IntoIterator<Item = String>) {

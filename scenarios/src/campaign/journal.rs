@@ -89,6 +89,25 @@ impl Journal {
         self.write(|mut file| file.set_len(0).and_then(|()| file.write_all(json(header).as_bytes())));
     }
 
+    /// Gives the journal at `path` the results of all `others` that have the header of the first.
+    ///
+    /// # Errors
+    /// If one can't be read, or it can't be written.
+    pub fn join(path: &Path, others: &[PathBuf]) -> Result<(), ScenarioError> {
+        let (mut journal, mut all) = (Self::open(path, "merge")?, Vec::<Vec<u8>>::new());
+        for other in others {
+            let mut own = Vec::new();
+            File::open(other)
+                .and_then(|file| lines(&file, &mut |line| own.push([line, b"\n"].concat())))
+                .map_err(|error| cannot("read", other, &error))?;
+            if all.is_empty() || all.first() == own.first() {
+                all.extend(own.into_iter().skip(usize::from(!all.is_empty())));
+            }
+        }
+        journal.write(|mut file| file.set_len(0).and_then(|()| file.write_all(&all.concat())));
+        journal.check()
+    }
+
     /// Adds `line`, after those of the `inputs` that it lacks.
     ///
     /// # Errors

@@ -183,7 +183,7 @@ struct Sweep<'a> {
 /// What a job found out.
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-enum Outcome {
+enum JobResult {
     /// The run of a strike, and the faults that it needs.
     Struck(Box<Entry>, Blamed),
     Counted(Seconds),
@@ -411,7 +411,7 @@ impl Sweep<'_> {
         job: &Job,
         known: &[Blamed],
         batch_index: u64,
-    ) -> Result<Outcome, ScenarioError> {
+    ) -> Result<JobResult, ScenarioError> {
         let plan = match job {
             Job::Strike(strike) => strike.plan(system),
             Job::Count(strike) if strike.family == Family::FirstStart => {
@@ -421,13 +421,13 @@ impl Sweep<'_> {
         };
         let key = store::plan_digest(&plan);
         if let Some(mut outcome) = lock(&self.journal).take(&key) {
-            if let Outcome::Struck(entry, _) = &mut outcome {
+            if let JobResult::Struck(entry, _) = &mut outcome {
                 self.recount(entry, batch_index);
             }
             return Ok(outcome);
         }
         let outcome = match job {
-            _ if (self.is_over)() => return Ok(Outcome::Nothing),
+            _ if (self.is_over)() => return Ok(JobResult::Nothing),
             Job::Strike(strike) => self.strike(system, strike, known, batch_index)?,
             Job::Count(strike) => {
                 let soon = Until::Time(strike.over_ns + pairs::SOON_NS);
@@ -435,8 +435,8 @@ impl Sweep<'_> {
                     .counter()
                     .count(&plan, if strike.family == Family::FirstStart { Until::Changed } else { soon })?
                 {
-                    Some(census) => Outcome::Counted(lock(pairs).seconds(system, strike, &census)),
-                    None => return Ok(Outcome::Nothing),
+                    Some(census) => JobResult::Counted(lock(pairs).seconds(system, strike, &census)),
+                    None => return Ok(JobResult::Nothing),
                 }
             }
         };
@@ -473,7 +473,7 @@ impl Sweep<'_> {
         strike: &Strike,
         known: &[Blamed],
         batch_index: u64,
-    ) -> Result<Outcome, ScenarioError> {
+    ) -> Result<JobResult, ScenarioError> {
         let (strike, Made { mut result, mut faults, mut logged, steps }) =
             self.narrowed(system, strike, known)?;
         let mut plan = strike.plan(system);
@@ -521,13 +521,13 @@ impl Sweep<'_> {
         let blamed = Blamed::new(&result, &plan.faults[first..], family);
         let steps = if strike.family == Family::Dense { steps } else { Steps::default() };
         let entry = Made { result, faults, logged, steps }.entry(batch_index, run);
-        Ok(Outcome::Struck(Box::new(self.report(&plan, entry)), blamed))
+        Ok(JobResult::Struck(Box::new(self.report(&plan, entry)), blamed))
     }
 
     /// Reports a run without a strike, which ends the sweep.
     fn report_alone(&self, plan: &Plan, entry: Entry) {
         let (key, blamed) = (store::plan_digest(plan), Blamed::new(&entry.result, &[], Family::Outage));
-        let outcome = Outcome::Struck(Box::new(self.report(plan, entry)), blamed);
+        let outcome = JobResult::Struck(Box::new(self.report(plan, entry)), blamed);
         if lock(&self.journal).take(&key).is_none() {
             self.note(&Line::Job(key, &outcome));
         }

@@ -8,13 +8,13 @@
 use super::cause::Cause;
 use super::trial::{Bench, ROLE, Trial};
 use super::verdict::{BROKEN_SEEDS, Status, Test};
+use crate::campaign::Campaign;
 use crate::error::ScenarioError;
 use crate::planner;
 use crate::scenario::Scenario;
 use sim::suite::{Runner, SKIP_TESTS, SeedKind, Step, TESTS};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// After this many seeds, a test that always ends its program is left out.
@@ -51,12 +51,12 @@ pub struct Options<'a> {
     pub seeds: u64,
     /// Settings from the command line.
     pub overrides: &'a [(String, String)],
-    /// The number of parallel runs.
-    pub jobs: usize,
-    /// No run starts after this. Once a test has failed, the last third is left for further seeds and causes.
-    pub time_limit: Option<Duration>,
+    /// The threads and the limits. Once a test has failed, the last third of the time is left for further seeds and causes.
+    pub campaign: Campaign,
     /// Whether the first failure ends the seeds of all tests.
     pub fails_fast: bool,
+    /// Whether a baseline has the failure of a test, by the index of its suite and its name. Such a test gets no further runs.
+    pub is_known: &'a (dyn Fn(usize, &str) -> bool + Sync),
     /// Whether each seed runs twice, for a comparison.
     pub twice: bool,
     /// Hears of each run of a seed, with the index of its suite.
@@ -94,10 +94,6 @@ impl Examined {
                 && trial.failure("").is_some_and(|end| end.step == Step::Fail)
         };
         has_only_itself && self.first.as_ref().is_some_and(has_exited)
-    }
-
-    fn has_failed(&self) -> bool {
-        self.tests.values().any(|test| test.status() > Status::Passed)
     }
 
     /// Whether further seeds would show no more.
@@ -140,22 +136,6 @@ struct Made {
     is_repeatable: bool,
 }
 
-/// `work` for each of `items`, on `jobs` threads.
-fn each<T: Sync, R: Send + Sync>(items: &[T], jobs: usize, work: impl Fn(&T) -> R + Sync) -> Vec<R> {
-    let (next, results) = (AtomicUsize::new(0), Vec::from_iter(items.iter().map(|_| OnceLock::new())));
-    std::thread::scope(|scope| {
-        for _ in 0..jobs.clamp(1, items.len().max(1)) {
-            scope.spawn(|| {
-                let indexes = std::iter::repeat_with(|| next.fetch_add(1, Ordering::Relaxed));
-                indexes
-                    .take_while(|index| *index < items.len())
-                    .for_each(|index| _ = results[index].set(work(&items[index])));
-            });
-        }
-    });
-    results.into_iter().filter_map(OnceLock::into_inner).collect()
-}
-
 /// One of the `files` that had another content in `trial`.
 fn changed<'a>(files: &BTreeMap<String, String>, trial: &'a Trial) -> Option<&'a String> {
     let differs = |path: &String, digest: &String| files.get(path).is_some_and(|known| known != digest);
@@ -169,16 +149,18 @@ struct Search<'a> {
     results: Vec<Examined>,
     /// The digests of the files that the runs have used, by path.
     files: BTreeMap<String, String>,
-    /// Whether no further run would belong to the same results.
-    is_spoilt: bool,
 }
 
 impl Search<'_> {
-    /// Whether this `share` of the time is used up, or the search is over for another reason.
-    fn is_late(&self, share: f64) -> bool {
-        self.is_spoilt
-            || (self.options.bench.is_interrupted)()
-            || self.options.time_limit.is_some_and(|limit| self.begun.elapsed() >= limit.mul_f64(share))
+    /// The campaign, for as long as this `share` of its time lasts.
+    fn within(&self, share: f64) -> Campaign {
+        let mut campaign = self.options.campaign.clone();
+        campaign.deadline = campaign.deadline.map(|end| self.begun + (end - self.begun).mul_f64(share));
+        campaign
+    }
+
+    fn is_over(&self) -> bool {
+        self.options.campaign.end().is_some()
     }
 
     /// Whether `trial` has another history when it runs again with the same files.
@@ -213,8 +195,7 @@ impl Search<'_> {
             ran(job.suite, &trial);
             let fatal = Vec::from_iter(trial.fatal().filter(|name| !skipped.contains(name)).cloned());
             made.trials.push(Arc::new(trial));
-            if fatal.is_empty() || fatal == job.only || made.trials.len() > RESTARTS_MAX || self.is_late(1.0)
-            {
+            if fatal.is_empty() || fatal == job.only || made.trials.len() > RESTARTS_MAX || self.is_over() {
                 return Ok(made);
             }
             skipped.extend(fatal);
@@ -224,13 +205,13 @@ impl Search<'_> {
     /// Runs `jobs` until `share` of the time is used up. Returns the suite of each that ran.
     fn run(&mut self, jobs: &[Job], share: f64) -> Result<Vec<usize>, ScenarioError> {
         let mut ran = Vec::new();
-        let all = each(jobs, self.options.jobs, |job| (!self.is_late(share)).then(|| self.make(job)));
+        let all = self.within(share).map(jobs, |job| self.make(job));
         for (job, made) in jobs.iter().zip(all) {
             let error = match made {
-                None | Some(Err(ScenarioError::Interrupted)) => continue,
-                Some(Err(error)) if self.results[job.suite].first.is_none() => return Err(error),
-                Some(Err(error)) => error.to_string(),
-                Some(Ok(made)) => match made.trials.iter().find_map(|trial| changed(&self.files, trial)) {
+                Err(ScenarioError::Interrupted) => continue,
+                Err(error) if self.results[job.suite].first.is_none() => return Err(error),
+                Err(error) => error.to_string(),
+                Ok(made) => match made.trials.iter().find_map(|trial| changed(&self.files, trial)) {
                     Some(path) => format!("`{path}` has changed between two runs"),
                     None => {
                         self.files.extend(made.trials.iter().flat_map(|trial| trial.files.clone()));
@@ -240,7 +221,8 @@ impl Search<'_> {
                     }
                 },
             };
-            self.is_spoilt = true;
+            // No further run would belong to the same results.
+            self.options.campaign.fail_fast();
             self.results[job.suite].errors.entry(error).or_default().insert(job.seed);
         }
         Ok(ran)
@@ -264,17 +246,17 @@ impl Search<'_> {
 
     /// Runs all tests on each seed.
     fn run_all(&mut self) -> Result<(), ScenarioError> {
-        let Options { seeds, jobs, fails_fast, .. } = *self.options;
+        let Options { seeds, campaign: Campaign { jobs, .. }, fails_fast, .. } = *self.options;
         let at_once = (jobs * if fails_fast || jobs == 1 { 1 } else { 4 })
             .div_ceil(self.suites.len().max(1))
             .max(1) as u64;
         let mut round = 0;
         while round < seeds {
-            let has_failed = self.results.iter().any(Examined::has_failed);
+            let has_failed = !self.new_failures().is_empty();
             let share = if has_failed { 2.0 / 3.0 } else { 1.0 };
             let open =
                 Vec::from_iter((0..self.suites.len()).filter(|suite| !self.results[*suite].is_hopeless()));
-            if has_failed && fails_fast || self.is_late(share) || open.is_empty() {
+            if has_failed && fails_fast || self.within(share).end().is_some() || open.is_empty() {
                 break;
             }
             let end = round
@@ -358,18 +340,22 @@ impl Search<'_> {
         self.results.iter().enumerate().flat_map(of).collect()
     }
 
+    fn new_failures(&self) -> Vec<(usize, String)> {
+        Vec::from_iter(
+            self.failed().into_iter().filter(|(suite, name)| !(self.options.is_known)(*suite, name)),
+        )
+    }
+
     /// Finds the cause of each test that doesn't always fail.
     fn explain(&mut self) {
-        let (Options { bench, time_limit, jobs, .. }, failed) = (self.options, self.failed());
+        let (Options { bench, campaign, .. }, failed) = (self.options, self.new_failures());
         let explain = |(suite, name): &(usize, String)| {
-            let test = Some(&self.results[*suite].tests[name])
-                .filter(|test| !test.always_fails() && !self.is_late(1.0))?;
-            let end = time_limit.map(|limit| self.begun + limit);
-            let until = end.into_iter().chain([Instant::now() + CAUSE_TIME]).min()?;
+            let test = Some(&self.results[*suite].tests[name]).filter(|test| !test.always_fails())?;
+            let until = campaign.deadline.into_iter().chain([Instant::now() + CAUSE_TIME]).min()?;
             let cause = Cause::mildest(*bench, |kind| test.failure_with(kind), name, until)?;
             changed(&self.files, &cause.smallest).is_none().then_some(cause)
         };
-        for ((suite, name), cause) in failed.iter().zip(each(&failed, *jobs, explain)) {
+        for ((suite, name), cause) in failed.iter().zip(campaign.map(&failed, explain)) {
             self.results[*suite].tests.entry(name.clone()).and_modify(|test| test.cause = cause);
         }
     }
@@ -377,14 +363,13 @@ impl Search<'_> {
     /// Repeats each run that shows a failure once, however many tests it fails.
     fn confirm(&mut self) {
         let mut shown: Vec<(usize, Arc<Trial>)> = Vec::new();
-        for (suite, name) in self.failed() {
+        for (suite, name) in self.new_failures() {
             let trial = self.results[suite].tests[&name].smallest();
             let new = trial.filter(|trial| !shown.iter().any(|(_, known)| Arc::ptr_eq(known, trial)));
             shown.extend(new.map(|trial| (suite, trial.clone())));
         }
-        let differs =
-            |(_, trial): &(usize, Arc<Trial>)| !self.is_late(1.0) && self.differs(trial).unwrap_or(false);
-        for ((suite, trial), differs) in shown.iter().zip(each(&shown, self.options.jobs, differs)) {
+        let differs = |(_, trial): &(usize, Arc<Trial>)| self.differs(trial).unwrap_or(false);
+        for ((suite, trial), differs) in shown.iter().zip(self.options.campaign.map(&shown, differs)) {
             self.results[*suite].not_deterministic.extend(differs.then_some(trial.plan.seed));
         }
     }
@@ -418,17 +403,16 @@ pub fn examine(
     so_far: impl FnOnce(&[Examined]),
 ) -> Result<Vec<Examined>, ScenarioError> {
     let results = suites.iter().map(|_| Examined::default()).collect();
-    let mut search =
-        Search { suites, options, begun: Instant::now(), results, files: BTreeMap::new(), is_spoilt: false };
+    let mut search = Search { suites, options, begun: Instant::now(), results, files: BTreeMap::new() };
     search.run_all()?;
     search.drop_parents();
     let is_whole = search.results.iter().all(|examined| examined.left == 0);
     let new = Vec::from_iter((0..suites.len()).filter(|_| is_whole).map(|suite| search.new_tests(suite)));
-    let has_more = new.iter().any(|names| !names.is_empty()) || !search.failed().is_empty();
-    if options.seeds > 1 && has_more && !search.is_late(1.0) {
+    let has_more = new.iter().any(|names| !names.is_empty()) || !search.new_failures().is_empty();
+    if options.seeds > 1 && has_more && !search.is_over() {
         so_far(&search.results);
         new.iter().enumerate().try_for_each(|(suite, names)| search.run_new(suite, names))?;
-        search.failed().iter().try_for_each(|(suite, name)| search.run_suspect(*suite, name))?;
+        search.new_failures().iter().try_for_each(|(suite, name)| search.run_suspect(*suite, name))?;
         search.drop_parents();
         search.explain();
         search.confirm();

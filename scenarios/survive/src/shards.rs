@@ -61,6 +61,12 @@ pub struct Part {
 pub struct About {
     /// The answers of its baseline.
     pub before: Option<Vec<Answer>>,
+    /// The causes that its baseline accepts by their names.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub accepted: Vec<String>,
+    /// The file of its baseline.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub baseline: Option<PathBuf>,
     /// What differs from the system as it is deployed.
     pub notes: Vec<String>,
     /// The number of rare questions that it leaves out.

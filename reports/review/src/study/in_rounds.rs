@@ -47,7 +47,7 @@ impl Study<'_> {
             batch.resume(runs, study.plans().into_iter().map(|plan| (plan, None)), watcher)
         };
         let mut runs = run(self, Runs::default())?;
-        while !batch.stop.load(Ordering::Relaxed) {
+        while !batch.stop.load(Ordering::Relaxed) && !watcher.is_late() {
             let useful = self.useful(&judge, &planned, &runs);
             if useful.is_empty() {
                 if self.pair_rare_losses(&runs)? {

@@ -260,7 +260,7 @@ pub fn exact_frequencies(answer: &Answer) -> Option<String> {
     ))
 }
 
-/// The warning of an interrupted review.
+/// The warning of a review that a signal or its time limit has stopped.
 pub fn interrupted(answer: &Answer) -> Option<String> {
     (answer.made < answer.runs).then(|| {
         format!(

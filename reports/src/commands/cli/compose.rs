@@ -14,15 +14,15 @@ pub struct ReviewArgs {
     /// Seeds per event; more give narrower intervals [default: the file's, or as many as decide the claims; 12 with stand-ins, and 3 with an application's programs]
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=1_000_000))]
     pub seeds: Option<u64>,
-    /// Runs at once [default: the number of cores]
-    #[arg(long)]
-    pub jobs: Option<usize>,
     /// For a deployed system: claims, rates, dependencies, entrances and records in this .toml file
     #[arg(long, value_name = "FILE")]
     pub inputs: Option<PathBuf>,
     /// For a deployed system: replace guesses by this .toml file, incident log, history of deployments or survey's JSON
     #[arg(long, value_name = "FILE")]
     pub frequencies: Option<PathBuf>,
+    /// The flags of all searches.
+    #[command(flatten)]
+    pub campaign: super::CampaignArgs,
     /// Flags for a deployed system.
     #[command(flatten)]
     pub compose: ComposeArgs,

@@ -3,8 +3,14 @@
 #[cfg(not(live))]
 use super::ComposeArgs;
 use super::values::{duration, setting};
+#[cfg(not(live))]
+use crate::program::Program;
 use clap::Args;
+#[cfg(not(live))]
+use scenarios::campaign::Campaign;
 use std::path::PathBuf;
+#[cfg(not(live))]
+use std::{sync::Arc, sync::atomic::AtomicBool, time::Duration};
 
 /// `run`.
 #[cfg(not(live))]
@@ -67,7 +73,7 @@ pub struct ReplayArgs {
     pub strict: bool,
 }
 
-/// The flags that `test`, `fuzz` and `survive` share.
+/// The flags that `test`, `fuzz`, `survive` and `review` share.
 #[cfg(not(live))]
 #[derive(Clone, Debug, Default, Args)]
 #[non_exhaustive]
@@ -87,13 +93,13 @@ pub struct CampaignArgs {
     /// Fail (exit 5) if a run or a question was left out, undecided or not judged, or a fault or law was never tested
     #[arg(long)]
     pub strict: bool,
-    /// Fail only for what got worse since `--adopt` wrote this file
+    /// Fail only for findings that this file doesn't have [default: hogwash-known.jsonl, if it exists]
     #[arg(long, value_name = "FILE")]
     pub baseline: Option<PathBuf>,
     /// Record today's findings as known: write this file for `--baseline`, and don't fail for them
     #[arg(long, value_name = "FILE", conflicts_with_all = ["baseline", "shard", "fail_fast"])]
     pub adopt: Option<PathBuf>,
-    /// Write a JUnit file with a case for each run, test or question
+    /// Write a JUnit file with a case for each run, test, question or claim
     #[arg(long, value_name = "FILE")]
     pub junit: Option<PathBuf>,
     /// Write the findings as SARIF, for code scanning
@@ -102,6 +108,9 @@ pub struct CampaignArgs {
     /// Write the findings as a Code Quality report, for GitLab
     #[arg(long, value_name = "FILE")]
     pub code_quality: Option<PathBuf>,
+    /// The baseline, once it is read.
+    #[arg(skip)]
+    pub(crate) known: crate::baseline::Baseline,
 }
 
 #[cfg(not(live))]
@@ -109,6 +118,11 @@ impl CampaignArgs {
     /// Only `--jobs`.
     pub(crate) fn with_jobs(jobs: Option<usize>) -> Self {
         Self { jobs, ..Self::default() }
+    }
+
+    /// Their campaign, whose time begins now.
+    pub(crate) fn begin(&self, program: &Program, stop: Arc<AtomicBool>) -> Campaign {
+        Campaign::new(program.jobs(self.jobs), self.time_limit.map(Duration::from_nanos), stop)
     }
 }
 
@@ -213,7 +227,7 @@ impl Default for FuzzArgs {
 /// `merge`.
 #[derive(Debug, Args)]
 pub struct MergeArgs {
-    /// The folders that `fuzz` or `survive` wrote with `--store DIR`, or the URLs of `--publish`, one or more shards in each
+    /// The folders that `test`, `fuzz`, `survive` or `review` wrote with `--store DIR`, or the URLs of `--publish`, one or more shards in each
     #[arg(required = true, value_name = "DIR|URL")]
     pub stores: Vec<String>,
     /// The batch, if there are several: the start of its name
@@ -246,6 +260,24 @@ pub struct MergeArgs {
     /// Fail (exit 5) if runs are missing or undecided, or a fault or law was never tested
     #[arg(long)]
     pub strict: bool,
+}
+
+#[cfg(not(live))]
+impl MergeArgs {
+    /// Those of its flags that its shards have too.
+    pub(crate) fn campaign(&self) -> CampaignArgs {
+        let [junit, sarif, code_quality] = [&self.junit, &self.sarif, &self.code_quality].map(Clone::clone);
+        CampaignArgs { junit, sarif, code_quality, strict: self.strict, ..CampaignArgs::default() }
+    }
+
+    /// For the shards of anything else.
+    pub(crate) fn refuse_files_of_surveys(&self) -> anyhow::Result<()> {
+        anyhow::ensure!(
+            [&self.json, &self.markdown, &self.html].iter().all(|path| path.is_none()),
+            "`--json`, `--markdown` and `--html` are for the shards of a survey, and these stores have none"
+        );
+        Ok(())
+    }
 }
 
 /// `shrink`.

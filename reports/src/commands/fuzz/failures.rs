@@ -1,7 +1,8 @@
 //! The failures of a batch: their causes, commands and pages.
 
+use crate::baseline::Acceptance;
+use crate::forms::analysis;
 use crate::forms::batch::{self, Failure};
-use crate::forms::{analysis, github};
 use crate::interrupt;
 use crate::page::{EVENTS_MOST, Page};
 use crate::program::Program;
@@ -38,12 +39,12 @@ pub(super) fn failure(program: &Program, one: &fuzz::Failure, started: &Started,
     let others =
         one.broken.iter().skip(1).filter(|(other, _)| other.invariant == invariants::messages::LAW.name);
     let trouble = one.trouble.clone().unwrap_or_default();
+    let acceptance = acceptance(one);
     Failure {
         target: batch::target(&one.first),
-        file: github::file(&one.first.scenario, file.as_deref()),
         laws: one.laws().map(str::to_owned).collect(),
-        fingerprint: one.broken.first().map(|(root, _)| root.fingerprint.clone()),
-        is_known: started.baseline.as_ref().is_some_and(|baseline| baseline.has(one)),
+        is_known: started.baseline.has(&acceptance),
+        acceptance,
         message: one.broken.first().map_or(trouble, |(root, _)| root.message.clone()),
         story: story.unwrap_or_default(),
         others: others.map(|(other, _)| other.message.clone()).collect(),
@@ -67,6 +68,10 @@ pub(super) fn failure(program: &Program, one: &fuzz::Failure, started: &Started,
             .filter(|_| with_page)
             .map(|(run, _)| run.page_path().display().to_string()),
     }
+}
+
+pub(super) fn acceptance(one: &fuzz::Failure) -> Acceptance {
+    batch::acceptance(&one.first, one.broken.iter().map(|(broken, _)| broken))
 }
 
 /// The faults of a plan and its changed settings, if there are few.

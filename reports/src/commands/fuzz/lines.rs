@@ -1,10 +1,10 @@
 //! What a batch prints while it runs.
 
-use crate::batch::baseline::Baseline;
 use crate::batch::progress::Progress;
 use crate::cli::FuzzArgs;
 use crate::forms::{batch, swept};
 use crate::program::Program;
+use crate::run::reproduce::Started;
 use scenarios::expectation::Judgement;
 use scenarios::fuzz::sweep::Notice;
 use scenarios::fuzz::{Event, Events, Run, RunResult};
@@ -21,7 +21,7 @@ pub(super) struct Lines<'a> {
     program: &'a Program,
     pub(super) progress: Progress,
     fails_fast: bool,
-    baseline: Option<&'a Baseline>,
+    started: &'a Started,
     /// Whether the system is a compose file. If it doesn't serve before its faults, it won't on another seed either.
     is_compose: bool,
     /// Reasons that were reported: a full disk is one problem, not one per run.
@@ -38,7 +38,7 @@ impl<'a> Lines<'a> {
     pub(super) fn new(
         program: &'a Program,
         arguments: &FuzzArgs,
-        baseline: Option<&'a Baseline>,
+        started: &'a Started,
         is_compose: bool,
     ) -> Self {
         let progress = Progress::new(program.common.quiet)
@@ -48,7 +48,7 @@ impl<'a> Lines<'a> {
             program,
             progress,
             fails_fast: arguments.campaign.fail_fast,
-            baseline,
+            started,
             is_compose,
             troubles,
             broken,
@@ -111,7 +111,7 @@ impl Events for Lines<'_> {
     fn is_enough(&self, run: &Run, result: &RunResult) -> bool {
         let is_idle =
             matches!(result, RunResult::Ended(run) if run.shows_nothing().is_some() && run.faults.is_empty());
-        let is_known = self.baseline.is_some_and(|baseline| baseline.has_run(run, result));
+        let is_known = batch::is_known(self.started, run, result);
         result.has_failed() && !is_known && (self.fails_fast || self.is_compose && is_idle)
     }
 

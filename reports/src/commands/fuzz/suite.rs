@@ -17,6 +17,7 @@ pub(crate) use hosted::move_store;
 pub(super) use project::portable;
 pub(crate) use today::Today;
 
+use crate::baseline::Acceptance;
 use crate::batch::progress::Steps;
 use crate::cli::FuzzArgs;
 use crate::exit::Exit;
@@ -27,6 +28,7 @@ use hosted::Host;
 use project::Project;
 use results::Results;
 use scenarios::scenario::Scenario;
+use scenarios::store::fingerprint;
 use scenarios::suite::{self, Bench, Cause, Drafts, Examined, Options, Suite, Trial};
 use scenarios::{fuzz, planner};
 use serde_json::json;
@@ -208,6 +210,31 @@ impl<'a> Suites<'a> {
         }
     }
 
+    /// What accepts the failure of the test `name` of the unit `index`.
+    fn acceptance(&self, index: usize, name: &str) -> Acceptance {
+        Acceptance::new(&self.units[index].label, [name.to_owned()])
+    }
+
+    /// The same in a batch, which knows a test only as a violation of its scenario.
+    fn acceptance_in_batch(&self, index: usize, name: &str) -> Acceptance {
+        let violation = fingerprint(invariants::checks::LAW.name, &format!("test {name}"));
+        Acceptance::new(&self.scenarios[index].name, [violation])
+    }
+
+    /// The tests of the baseline, as a batch knows them.
+    pub(super) fn accepted_in_batch(&self) -> Vec<Acceptance> {
+        let all = self.units.iter().enumerate().flat_map(|(index, unit)| {
+            let names = self.arguments.campaign.known.names(&unit.label);
+            names.map(move |name| self.acceptance_in_batch(index, name))
+        });
+        all.collect()
+    }
+
+    fn is_known(&self, index: usize, name: &str) -> bool {
+        let known = &self.arguments.campaign.known;
+        known.has(&self.acceptance(index, name)) || known.has(&self.acceptance_in_batch(index, name))
+    }
+
     /// Runs them, and reports each test.
     pub(super) fn fuzz(&self) -> Result<Exit> {
         let (program, arguments) = (self.program, self.arguments);
@@ -216,7 +243,7 @@ impl<'a> Suites<'a> {
         }
         let chosen = (0..self.units.len()).filter_map(|index| self.suite(index));
         let (indexes, suites): (Vec<usize>, Vec<Suite>) = chosen.collect();
-        interrupt::flag("the results so far follow")?;
+        let stop = interrupt::flag("the results so far follow")?;
         let steps = Steps::new(program.common.quiet || self.host.is_some() || arguments.seeds == 1);
         let ran = |suite: usize, trial: &Trial| {
             let (plan, label) = (&trial.plan, &self.units[indexes[suite]].label);
@@ -243,8 +270,8 @@ impl<'a> Suites<'a> {
             base: of_commit.unwrap_or(arguments.base),
             seeds: arguments.seeds,
             overrides: &arguments.overrides(),
-            jobs: program.jobs(arguments.campaign.jobs),
-            time_limit: arguments.campaign.time_limit.map(Duration::from_nanos),
+            campaign: arguments.campaign.begin(program, stop),
+            is_known: &|suite, name| self.is_known(indexes[suite], name),
             fails_fast: arguments.campaign.fail_fast,
             twice: arguments.check_determinism,
             ran: &ran,

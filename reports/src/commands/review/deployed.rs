@@ -4,8 +4,7 @@ use super::exposures::{self, Exposed};
 use super::needs::Way;
 use super::surveyed::Surveyed;
 use super::worth::Worth;
-use super::{LEDGER, Shown, advice, doubts, fleet, gaps, stated, variants};
-use crate::batch::progress::Progress;
+use super::{LEDGER, advice, claims, doubts, fleet, gaps, shards, stated, variants};
 use crate::cli::ReviewArgs;
 use crate::commands::survive::say;
 use crate::exit::Exit;
@@ -13,7 +12,7 @@ use crate::program::Program;
 use anyhow::{Context as _, Result, ensure};
 use programs::cluster::Fleet;
 use review::answer::{Answer, ClaimVerdict, Figure};
-use review::batch::{Batch, Runs};
+use review::batch::Runs;
 use review::deployed::{Cure, Deployed, RUN, down_hours, frequency_of};
 use review::failing::UNSERVED_MAX;
 use review::figures::percent;
@@ -21,11 +20,11 @@ use review::file::{Inputs, Measure};
 use review::outcome::Frame;
 use review::software::{Exposure, Software, Standing};
 use review::study::Study;
+use scenarios::campaign::{Campaign, Shard};
 use scenarios::case::Case;
 use sim::plan::Plan;
 use std::ops::Range;
 use std::time::Duration;
-use survive::system::System;
 use survive::trial::{Effort, Remedy, Subject};
 
 /// Runs of a case; cures get a third. Those of programs take far longer than those of stand-ins.
@@ -38,7 +37,7 @@ const SECONDS_LEAST: f64 = 1.0;
 #[derive(Clone, Copy)]
 pub(super) struct Context<'a> {
     pub(super) program: &'a Program,
-    pub(super) system: &'a System<'a>,
+    pub(super) campaign: &'a Campaign,
     pub(super) given: &'a Inputs,
     pub(super) surveyed: &'a Surveyed,
     pub(super) ready_ns: u64,
@@ -93,19 +92,55 @@ impl<'a> Entrance<'a> {
         Ok(down_hours(&review, &deployed.cases, &runs).map(|hours| hours + modelled))
     }
 
-    /// Runs its cases, and then those with the cures that they suggest. Also returns how the worst run ended, and the number
-    /// of claims that only a guessed restore misses.
+    fn seeds(&self, arguments: &ReviewArgs) -> u64 {
+        arguments.seeds.unwrap_or(if self.subject.has_stand_ins {
+            SEEDS_OF_STAND_INS
+        } else {
+            SEEDS_OF_PROGRAMS
+        })
+    }
+
+    /// Makes the runs of its cases that belong to `shard`, and returns how the worst ended.
+    pub(super) fn run_share(&self, arguments: &ReviewArgs, shard: Shard) -> Result<Option<Exit>> {
+        ensure!(
+            self.subject.has_stand_ins,
+            "`--shard` isn't for an application's own programs, whose runs depend on the CPU times of their host"
+        );
+        let (deployed, _) = self.planned(self.seeds(arguments));
+        Ok(super::trouble(&self.run(
+            shards::share(shard, deployed.runs()),
+            Runs::default(),
+            "trying events",
+        )?))
+    }
+
+    /// The claims of `answer` that `study` misses only with the guessed time of a restore.
+    fn missed_by_guess(
+        &self,
+        (study, cases): (&Study<'_>, &[Case]),
+        answer: &Answer,
+        runs: &mut Runs,
+    ) -> Result<Vec<String>> {
+        let inputs = &self.inputs;
+        if !empties_a_store(cases, runs) || inputs.restore_seconds.is_some() || inputs.counts_guesses {
+            return Ok(Vec::new());
+        }
+        runs.set_restore(0.0);
+        let without = study.answer(runs)?;
+        runs.set_restore(Duration::from_secs(inputs.restore()).as_secs_f64());
+        let names = claims::missed(answer).map(|claim| claim.name.clone());
+        Ok(names.filter(|name| claims::missed(&without).all(|claim| claim.name != *name)).collect())
+    }
+
+    /// Runs its cases, and then those with the cures that they suggest. Also returns how the worst run ended, and the claims
+    /// that only a guessed restore misses.
     pub(super) fn study(
         &self,
         arguments: &ReviewArgs,
         way: &Way<'_>,
-    ) -> Result<(Answer, Option<Exit>, usize)> {
-        let Self { context: Context { program, system, surveyed, .. }, inputs, subject, fleet } = self;
-        let seeds = arguments.seeds.unwrap_or(if subject.has_stand_ins {
-            SEEDS_OF_STAND_INS
-        } else {
-            SEEDS_OF_PROGRAMS
-        });
+    ) -> Result<(Answer, Option<Exit>, Vec<String>)> {
+        let Self { context: Context { program, campaign, surveyed, .. }, inputs, subject, fleet } = self;
+        let seeds = self.seeds(arguments);
         let (mut deployed, mut software) = self.planned(seeds);
         let review = deployed.review_with(inputs, &software, subject.plan());
         let review = review.context("no event can happen: all have the frequency 0")?;
@@ -117,7 +152,15 @@ impl<'a> Entrance<'a> {
             percent(unserved),
             review.why
         );
-        let is_stopped = || system.campaign.is_interrupted();
+        if arguments.campaign.fail_fast {
+            let study = Study::of(&review, program.stack.as_ref(), &deployed)?.with_software(&software);
+            let answer = study.answer(&runs)?;
+            let guessed = self.missed_by_guess((&study, &deployed.cases), &answer, &mut runs)?;
+            if !claims::failing(&answer, &guessed, &arguments.campaign.known).is_empty() {
+                campaign.fail_fast();
+            }
+        }
+        let is_stopped = || campaign.end().is_some();
         let remedies =
             if is_stopped() { Vec::new() } else { remedies(subject, &deployed.cases, inputs, &runs) };
         let few = seeds.div_ceil(3);
@@ -141,24 +184,12 @@ impl<'a> Entrance<'a> {
         }
         answer.software.unsimulated = stated::unsimulated(inputs, (subject, fleet), &review, &deployed.cases);
         self.leave_losses_open(&mut answer);
-        let mut outcomes = deployed
-            .cases
-            .iter()
-            .flat_map(|case| &case.runs)
-            .filter_map(|(plan, _)| runs.of(plan)?.outcome());
-        if outcomes.any(|one| one.is_emptied) {
+        if empties_a_store(&deployed.cases, &runs) {
             let hours = Duration::from_secs(inputs.restore()).as_secs_f64() / 3_600.0;
             answer.software.grounds.restore = Some((hours, inputs.restore_seconds.is_some()));
             answer.software.grounds.unpatched_stores = variants::without_volumes(subject);
         }
-        let mut missed_by_guess = 0;
-        let is_guessed = answer.software.grounds.restore.is_some_and(|(_, is_given)| !is_given);
-        if is_guessed && !inputs.counts_guesses {
-            runs.set_restore(0.0);
-            let without = super::missed_claims(&study.answer(&runs)?);
-            missed_by_guess = super::missed_claims(&answer).saturating_sub(without);
-            runs.set_restore(Duration::from_secs(inputs.restore()).as_secs_f64());
-        }
+        let missed_by_guess = self.missed_by_guess((&study, &deployed.cases), &answer, &mut runs)?;
         answer.software.grounds = doubts::grounds(self, way, surveyed, &answer)?;
         // A dependency has one status, that of its evidence.
         for (stop, need) in answer.way.iter_mut().zip(&answer.software.grounds.needs) {
@@ -239,30 +270,27 @@ impl<'a> Entrance<'a> {
         before: Runs,
         what: &str,
     ) -> Result<Runs> {
-        let Self { context: Context { program, system, .. }, subject, .. } = self;
+        let Self { context: Context { program, campaign, .. }, subject, .. } = self;
         let mut wanted = wanted.peekable();
         if wanted.peek().is_none() {
             return Ok(before);
         }
         // The files of programs may have changed since the last review.
         let ledger = subject.has_stand_ins.then(|| super::folder(program).join(LEDGER));
-        let batch = Batch {
-            stack: &program.stack,
-            run: &RUN,
-            budget: program.budget(),
-            jobs: system.campaign.jobs,
-            ledger: ledger.as_deref(),
-            stop: &system.campaign.stop,
-        };
         say(program, &format!("requests to {}: {what} …", subject.way[0].roles.join(" or ")));
-        let (progress, users_apart) = (Shown(Progress::new(program.common.quiet)), subject.users_apart());
+        let ((batch, progress), users_apart) =
+            (super::batch(program, campaign, &RUN, ledger.as_deref()), subject.users_apart());
         let plans = wanted.map(|(plan, lasts)| (plan, Some(Frame { lasts: lasts.clone(), users_apart })));
-        let runs = batch.resume(before, plans, &progress);
-        progress.0.finish();
-        let mut runs = runs?;
+        let mut runs = batch.resume(before, plans, &progress)?;
         runs.set_restore(Duration::from_secs(self.inputs.restore()).as_secs_f64());
         Ok(runs)
     }
+}
+
+fn empties_a_store(cases: &[Case], runs: &Runs) -> bool {
+    let mut outcomes =
+        cases.iter().flat_map(|case| &case.runs).filter_map(|(plan, _)| runs.of(plan)?.outcome());
+    outcomes.any(|one| one.is_emptied)
 }
 
 /// What to try against those of `cases` whose `runs` had downtime or lost data.

@@ -2,35 +2,31 @@
 
 use super::exposures::{self, Exposed};
 use super::surveyed::Surveyed;
-use super::{Reviewed, Shown, file_name, fleet, folder, keep_plans, records, set_seeds, trouble};
-use crate::batch::progress::Progress;
+use super::{Reviewed, Simulation, campaign, file_name, fleet, folder, records, set_seeds};
 use crate::cli::ReviewArgs;
 use crate::commands::survive::{SurviveArgs, again, say};
+use crate::compose;
 use crate::entry::Entry;
 use crate::exit::Exit;
 use crate::program::Program;
 use crate::run::words::brief;
-use crate::{compose, interrupt};
 use anyhow::{Result, bail, ensure};
 use invariants::outage::{Requests, Window};
 use programs::known_products::Durable;
-use review::batch::Batch;
 use review::failing::UNSERVED_MAX;
 use review::file::{Inputs, Safeguards};
 use review::servers::Servers;
 use review::software::Software;
-use review::study::Study;
 use scenarios::expectation::Judgement;
 use scenarios::runner::LawReport;
 use scenarios::sandbox::{self, Ending, Sandbox};
 use scenarios::scenario::Scenario;
-use scenarios::{library, plan_file, planner};
+use scenarios::{library, planner};
 use sim::duration_text::readable;
 use sim::history::{Digest, Event, Observer};
 use sim::plan::Plan;
 use sim::text::harmless;
 use std::path::PathBuf;
-use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 
 const SECOND: u64 = 1_000_000_000;
@@ -77,7 +73,7 @@ pub(super) fn review(
     ]
     .concat();
     reviewed.notes.iter().for_each(|note| say(program, &harmless(note)));
-    let stop = interrupt::flag("the same command continues from here")?;
+    let campaign = campaign(program, arguments)?;
     say(program, "starting the cluster without any event …");
     let history = match serves(program, &plan, servers.review.run.at_ns)? {
         Ok(history) => history,
@@ -86,39 +82,29 @@ pub(super) fn review(
             return Ok(Err(Exit::NothingRan));
         }
     };
-    let ledger = ledger(program, &plan, &history);
-    let review = &servers.review;
-    let batch = Batch {
-        stack: &program.stack,
-        run: &review.run,
-        budget: program.budget(),
-        jobs: program.jobs(arguments.jobs),
-        ledger: Some(&ledger),
-        stop: &stop,
+    let simulation = Simulation {
+        program,
+        arguments,
+        campaign: &campaign,
+        software: &software,
+        ledger: &ledger(program, &plan, &history),
+        is_file: false,
+        has_seeds: false,
+        complete: &|answer| {
+            servers.complete(answer);
+            Ok(())
+        },
     };
-    let mut study = Study::new(review, stack)?.with_software(&software).sharing_runs();
-    let progress = Shown(Progress::new(program.common.quiet));
-    let runs = match arguments.seeds {
-        None => study.run_in_rounds(&batch, &progress),
-        Some(_) => batch.run(&study.plans(), &progress),
-    };
-    progress.0.finish();
-    let runs = runs?;
-    let mut answer = study.answer(&runs)?;
-    servers.complete(&mut answer);
-    keep_plans(&mut answer, &study, &folder(program))?;
-    reviewed.sources.extend(study.plans().first().map(|plan| plan_file::write(plan).into_bytes()));
     let (system, compose) = (arguments.file.display().to_string(), arguments.compose.clone());
-    Ok(Ok(Reviewed {
-        answers: vec![answer],
+    Ok(simulation.of(&servers.review)?.map(|own| Reviewed {
+        sources: [reviewed.sources, own.sources].concat(),
         command: again(
             program,
             "review",
             &SurviveArgs { system, compose, ..SurviveArgs::default() }.at(entry),
         ),
-        trouble: trouble(&runs),
-        is_interrupted: stop.load(Ordering::Relaxed),
-        ..reviewed
+        notes: reviewed.notes,
+        ..own
     }))
 }
 

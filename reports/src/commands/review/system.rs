@@ -3,7 +3,7 @@
 use super::deployed::{Context, Entrance};
 use super::needs::{self, Way};
 use super::records::{self, with_keys};
-use super::{Reviewed, stated};
+use super::{Reviewed, shards, stated};
 use crate::cli::{CampaignArgs, ReviewArgs};
 use crate::commands::survive::{Opened, SurviveArgs, again, opened, say};
 use crate::exit::Exit;
@@ -90,29 +90,42 @@ pub(super) fn review(
     let notes = Vec::from_iter(opened.notes().iter().map(|note| with_keys(note)));
     notes.iter().for_each(|note| say(program, &format!("note: {note}")));
     reviewed.notes = [warnings, start.warnings.clone(), notes].concat();
-    for (index, way) in ways.iter().enumerate() {
+    let campaign = &super::campaign(program, arguments)?;
+    let entrances = ways.iter().enumerate().map(|(index, way)| {
         let surveyed = surveyed_at(&entrances, index);
-        let context =
-            Context { program, system: &opened.system, given: &inputs, surveyed, ready_ns: start.ready_ns };
-        let entrance = Entrance::new(context, &way.subject)?;
+        let context = Context { program, campaign, given: &inputs, surveyed, ready_ns: start.ready_ns };
+        Ok((Entrance::new(context, &way.subject)?, way))
+    });
+    study_all(program, arguments, &entrances.collect::<Result<Vec<_>>>()?, reviewed)
+}
+
+/// Adds the answers of `entrances` to `reviewed`.
+fn study_all(
+    program: &Program,
+    arguments: &ReviewArgs,
+    entrances: &[(Entrance<'_>, &Way<'_>)],
+    mut reviewed: Reviewed,
+) -> Result<Result<Reviewed, Exit>> {
+    let flags = &arguments.campaign;
+    if let Some(shard) = flags.shard {
+        let troubles = entrances.iter().map(|(entrance, _)| entrance.run_share(arguments, shard));
+        let trouble = troubles.collect::<Result<Vec<_>>>()?.into_iter().flatten().max();
+        return shards::end(program, flags, shard, trouble).map(Err);
+    }
+    for (index, (entrance, way)) in entrances.iter().enumerate() {
         let (answer, trouble, missed_by_guess) = entrance.study(arguments, way)?;
-        add_guesses(program, &mut reviewed, missed_by_guess);
+        if !missed_by_guess.is_empty() {
+            say(program, GUESSED_RESTORE);
+        }
+        reviewed.missed_by_guess.insert(index, missed_by_guess);
         reviewed.answers.push(answer);
         reviewed.trouble = reviewed.trouble.max(trouble);
-        reviewed.is_interrupted = opened.system.campaign.is_interrupted();
-        if reviewed.is_interrupted {
+        reviewed.has_skipped = entrance.context.campaign.end().is_some();
+        if reviewed.has_skipped {
             break;
         }
     }
     Ok(Ok(reviewed))
-}
-
-/// Counts the claims that are `missed` only with a guessed restore, and says so.
-fn add_guesses(program: &Program, reviewed: &mut Reviewed, missed: usize) {
-    if missed > 0 {
-        say(program, GUESSED_RESTORE);
-    }
-    reviewed.missed_by_guess += missed;
 }
 
 /// `arguments` with the system and the flags that `survey` has found.
@@ -123,7 +136,7 @@ fn as_found(arguments: &ReviewArgs, survey: &SurviveArgs) -> ReviewArgs {
 fn as_survey(arguments: &ReviewArgs, inputs: &Inputs) -> SurviveArgs {
     SurviveArgs {
         system: arguments.file.display().to_string(),
-        campaign: CampaignArgs::with_jobs(arguments.jobs),
+        campaign: CampaignArgs::with_jobs(arguments.campaign.jobs),
         set: inputs.settings.clone(),
         stand_ins: if inputs.wants_stand_ins { StandIns::Always } else { StandIns::WithoutEntrances },
         compose: arguments.compose.clone(),

@@ -1,6 +1,5 @@
 //! Asks the questions of a survey, keeps each answer, and says how to get those that are missing.
 
-use super::files::read_baseline;
 use super::{SurviveArgs, say};
 use crate::batch::progress::Progress;
 use crate::cli::CampaignArgs;
@@ -161,19 +160,18 @@ fn decisive(
     system: &System<'_>,
     questions: &[Question],
 ) -> Result<impl Fn(&Answer) -> bool + use<>> {
-    let baseline = arguments
-        .campaign
-        .baseline
-        .as_deref()
-        .filter(|_| arguments.campaign.fail_fast)
-        .map(read_baseline)
-        .transpose()?;
+    let baseline = super::files::before(&arguments.campaign)?;
+    let accepted = Vec::from_iter(arguments.campaign.known.names(&system.plan.scenario).cloned());
     let before = baseline.map(|before| survive::released::translated(&before, questions));
     // A survey may expect a stage of a bad configuration to fail.
     let is_rollout = arguments.from.is_some() && questions.iter().all(Question::is_stage);
     let (counts, fail_on) =
         (arguments.campaign.fail_fast && (!system.studied.is_part || is_rollout), arguments.fail_on);
-    Ok(move |answer: &Answer| counts && crate::survive::fails(answer, before.as_deref(), fail_on))
+    Ok(move |answer: &Answer| {
+        counts
+            && crate::survive::fails(answer, before.as_deref(), fail_on)
+            && crate::survive::accepted_answers(std::slice::from_ref(answer), &accepted, fail_on).is_empty()
+    })
 }
 
 impl Asked {

@@ -7,7 +7,7 @@ pub(super) mod stages;
 mod versions;
 mod worse;
 
-use super::{Opened, SurviveArgs, again, call, despite, files, judge, open, say, show};
+use super::{Files, Opened, SurviveArgs, about, call, despite, judge, open, say, show};
 use crate::exit::Exit;
 use crate::program::Program;
 use crate::survive::{Rollout, Survey, UNMATCHED};
@@ -75,7 +75,7 @@ pub(super) fn rehearse(
         return Ok(list(outline, change));
     }
     outline.iter().for_each(|line| say(program, line));
-    files::make_folders(&files::files_of(arguments))?;
+    Files::of(arguments).make_folders()?;
     let Some(opened) = open(program, arguments, new)? else { return Ok(Exit::NothingRan) };
     let mut notes = opened.notes();
     let mut reach = None;
@@ -111,18 +111,11 @@ pub(super) fn rehearse(
     let rollout = Rollout::of(&whole);
     let mut start = Start::default();
     start.warnings.clone_from(&rehearsal.warnings);
-    let about = About {
-        before: before.or(arguments.campaign.adopt.as_ref().map(|_| answers.clone())),
-        fail_on: arguments.fail_on,
-        notes,
-        rare: 0,
-        seconds: begun.elapsed().as_secs(),
-        again: again(program, "survive", arguments),
-        file: opened.described.file.clone(),
-    };
+    let about = about(program, arguments, &opened.described.plan, (before, &answers), begun);
+    let about = About { notes, file: opened.described.file.clone(), ..about };
     let survey = Survey::of(&opened.described.plan, &start, &answers, answers.len(), &about, call(program))
         .with(&rollout);
-    let mut unwritten = show(program, &files::files_of(arguments), &survey);
+    let mut unwritten = show(program, &Files::of(arguments), &survey);
     let shard = arguments.campaign.shard;
     unwritten.extend(shard.and_then(|shard| keep(shard, system, &whole, (&start, &answers, &about)).err()));
     let is_left =

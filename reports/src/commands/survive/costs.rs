@@ -18,9 +18,7 @@ pub(super) fn source(
     if named.is_some() {
         settings.push((COSTS.to_owned(), NONE.to_owned()));
     }
-    let of_baseline = || {
-        baseline::costs(&sim::encoding::lines(&std::fs::read(arguments.campaign.baseline.as_ref()?).ok()?))
-    };
+    let of_baseline = || baseline::costs(arguments.campaign.known.survey.as_deref()?);
     Ok(match named.map(PathBuf::from) {
         Some(path) if path.as_os_str() == NONE => Source::None,
         Some(path) if path.as_os_str().is_empty() => bail!("`--costs` needs a file, or `{NONE}`"),
@@ -34,7 +32,7 @@ pub(super) fn source(
             Some(profile) => Source::Baseline(profile),
             None if arguments.campaign.shard.is_some() && arguments.from.is_none() => {
                 bail!(
-                    "shards must use one cost profile: add `--costs FILE`, with a file that is committed or that all of them can write"
+                    "shards must use one cost profile: add `--costs FILE` or `--set {COSTS}=FILE`, with a file that is committed or that all of them can write"
                 )
             }
             None => Source::Store,

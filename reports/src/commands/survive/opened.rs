@@ -6,7 +6,6 @@ use crate::interrupt;
 use crate::program::Program;
 use crate::survive::{builds, origins};
 use anyhow::Result;
-use scenarios::campaign::Campaign;
 use scenarios::sandbox::{Budget, Cut};
 use std::collections::BTreeSet;
 use std::io::IsTerminal;
@@ -41,7 +40,7 @@ pub(super) fn open<'a>(
         stack: &program.stack,
         plan: described.plan.clone(),
         store: program.store().optional(),
-        campaign: Campaign::new(program.jobs(arguments.campaign.jobs), time_limit, stop),
+        campaign: arguments.campaign.begin(program, stop),
         idle: BTreeSet::new(),
         budget: program.limited(Budget { memory_bytes: u64::MAX, ..Budget::default() }),
         unstored: OnceLock::new(),

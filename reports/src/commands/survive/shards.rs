@@ -1,7 +1,6 @@
 //! Shows the shards of a survey as one.
 
-use super::files::{files, make_folders};
-use super::{despite, judge, show};
+use super::{Files, despite, judge, show};
 use crate::cli::MergeArgs;
 use crate::exit::Exit;
 use crate::program::Program;
@@ -12,9 +11,9 @@ use survive::shards::Found;
 /// `hogwash merge`, for the shards of a survey. One that is lost hides no finding of the others.
 pub(crate) fn merge(program: &Program, arguments: &MergeArgs, found: Found) -> Result<Exit> {
     let (whole, lack) = found.join()?;
-    let MergeArgs { json, markdown, junit, html, sarif, code_quality, .. } = arguments;
-    let files = files([json, markdown, junit, html, sarif, code_quality]);
-    make_folders(&files)?;
+    let flags = arguments.campaign();
+    let files = Files::new([&arguments.json, &arguments.markdown, &arguments.html], &flags);
+    files.make_folders()?;
     let rollout = whole.change.as_ref().map(Rollout::of);
     let survey = Survey::of(
         &whole.plan,

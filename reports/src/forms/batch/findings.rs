@@ -1,52 +1,49 @@
 //! The findings of a batch or a sweep.
 
 use super::{Batch, Failure, missing, plain};
-use crate::finding::{Finding, Findings, Harm, Place, Rule, in_repository};
+use crate::finding::{Finding, Place, REPRODUCE, Report, Rule, in_repository, incomplete};
 use crate::run::reproduce::{is_file, quoted};
 use crate::run::words::brief;
-use invariants::outcomes::Severity;
 use scenarios::fuzz::sweep::{State, Swept};
 use sim::text::counted;
 use std::path::Path;
 
-const HELP: &str = "The command that follows \"Reproduce with\" makes the same run on your own host.";
+const UNREADABLE: &str = "A regression can't be read.";
+const MISSING: &str = "No seed breaks a law that the scenario expects to break.";
+const TROUBLE: &str = "A run serves nobody, doesn't end, or can't be repeated.";
 
 impl Batch<'_> {
-    /// One for each cause. `left` runs weren't tried.
-    pub(crate) fn findings(&self, left: u64, sweeps: &[Swept]) -> Findings {
+    /// A finding for each cause, and the cases of all runs so far. `left` runs weren't tried.
+    pub(crate) fn report(&mut self, left: u64, sweeps: &[Swept]) -> Report {
+        let suites = self.take_suites();
         let failures = self.failures.iter().filter(|one| !one.is_error).map(|one| self.of_failure(one));
         let unreadable = self.started.unreadable.iter().map(|(path, why)| {
-            let rule = Rule { id: "unreadable".to_owned(), meaning: "A regression can't be read." };
-            let harm = Harm {
-                rule,
-                key: "unreadable".to_owned(),
-                headline: format!("{path} can't be read"),
-                gist: None,
-            };
-            self.finding(path, path, harm, vec![why.clone()], format!("{} check {}", self.call, quoted(path)))
+            let (rule, headline) = (Rule::new("unreadable", UNREADABLE), format!("{path} can't be read"));
+            let finding = Finding::new(path, rule, "unreadable".to_owned(), headline, self.place(path));
+            shown(finding, vec![why.clone()], format!("{} check {}", self.call, quoted(path)))
         });
         let unseen = self.summary.missing.iter().map(|(target, law)| {
-            let rule = Rule {
-                id: "missing".to_owned(),
-                meaning: "No seed breaks a law that the scenario expects to break.",
-            };
-            let harm =
-                Harm { rule, key: format!("missing {law}"), headline: missing(target, law), gist: None };
+            let (rule, key) = (Rule::new("missing", MISSING), format!("missing {law}"));
             let words = self.started.arguments.iter().map(|word| quoted(word));
             let run = words.fold(self.call.clone(), |command, word| format!("{command} {word}"));
-            self.finding(&plain(target), target, harm, Vec::new(), run)
+            shown(
+                Finding::new(&plain(target), rule, key, missing(target, law), self.place(target)),
+                Vec::new(),
+                run,
+            )
         });
         let subject = self.started.files.keys().chain(self.suites.keys()).next().cloned().unwrap_or_default();
-        Findings {
-            all: failures.chain(unreadable).chain(unseen).collect(),
-            file: self.file(&subject),
+        Report {
+            title: "hogwash fuzz".to_owned(),
+            findings: failures.chain(unreadable).chain(unseen).collect(),
+            file: self.place(&subject).file,
             subject,
-            notes: Vec::new(),
-            incompleteness: self.gap(left, sweeps).map(|why| {
-                format!("The search is incomplete: {why}. A finding that is absent here may not be fixed.")
-            }),
-            caveats: Vec::new(),
-            help: HELP,
+            incompleteness: self.gap(left, sweeps).map(|why| incomplete("search", &why)),
+            help: REPRODUCE,
+            suites,
+            markdown: self.markdown(),
+            adoption: self.failures.iter().map(|one| one.acceptance.line(&brief(&one.message))).collect(),
+            ..Report::default()
         }
     }
 
@@ -70,53 +67,35 @@ impl Batch<'_> {
     }
 
     fn of_failure(&self, one: &Failure) -> Finding {
-        let rule =
-            match invariants::all_laws().find(|law| one.laws.first().is_some_and(|own| own == law.name)) {
-                Some(law) => Rule { id: format!("law/{}", law.name), meaning: law.sentence },
-                None => Rule {
-                    id: "run".to_owned(),
-                    meaning: "A run serves nobody, doesn't end, or can't be repeated.",
-                },
-            };
-        let first = one.message.lines().next().unwrap_or_default();
-        let key = one.fingerprint.clone().unwrap_or_else(|| first.to_owned());
+        let law = invariants::all_laws().find(|law| one.laws.first().is_some_and(|own| own == law.name));
+        let rule = law
+            .map_or(Rule::new("run", TROUBLE), |law| Rule::new(&format!("law/{}", law.name), law.sentence));
+        let (first, root) = (one.message.lines().next().unwrap_or_default(), one.acceptance.names.first());
+        let key = root.map_or(first, String::as_str).to_owned();
         let headline = format!("{}: {}", one.target, one.headline(&self.seeds(one)));
-        let harm = Harm { rule, key, headline, gist: one.fingerprint.as_ref().map(|_| brief(first)) };
         let evidence =
             [std::slice::from_ref(&one.message), &one.leads, &one.story, &one.others, &one.cause].concat();
-        let finding = self.finding(&one.target, &one.first.scenario, harm, evidence, one.reproduce.clone());
-        Finding { fails: !one.is_known, ..finding }
-    }
-
-    fn finding(
-        &self,
-        subject: &str,
-        scenario: &str,
-        harm: Harm,
-        mut evidence: Vec<String>,
-        run: String,
-    ) -> Finding {
-        evidence.push(format!("Reproduce with: {run}"));
-        let (subject, place) = (subject.to_owned(), Place::of(self.file(scenario)));
+        let finding = Finding::new(&one.target, rule, key, headline, self.place(&one.first.scenario));
         Finding {
-            subject,
-            harm,
-            severity: Severity::High,
-            evidence,
-            run,
-            place,
-            steps: Vec::new(),
-            fails: true,
+            gist: root.map(|_| brief(first)),
+            fails: !one.is_known,
+            ..shown(finding, evidence, one.reproduce.clone())
         }
     }
 
     /// The file of a scenario or a regression, or else its name.
-    fn file(&self, scenario: &str) -> String {
+    fn place(&self, scenario: &str) -> Place {
         let own =
             self.started.files.get(scenario).map(String::as_str).or(is_file(scenario).then_some(scenario));
         let file = own
             .and_then(|file| in_repository(Path::new(file)))
             .or_else(|| scenarios::library::file(scenario));
-        file.unwrap_or_else(|| scenario.to_owned())
+        Place::of(file.unwrap_or_else(|| scenario.to_owned()))
     }
+}
+
+/// `finding` with its `evidence`, and the command that repeats its `run`.
+fn shown(finding: Finding, mut evidence: Vec<String>, run: String) -> Finding {
+    evidence.push(format!("Reproduce with: {run}"));
+    Finding { evidence, run, ..finding }
 }

@@ -13,7 +13,7 @@ use super::rotation::Rotation;
 use super::shards::Dealer;
 use super::strike::{Family, Strike};
 use super::system::System;
-use super::{Count, Notice, Outcome, State, Sweep, Swept};
+use super::{Count, JobResult, Notice, State, Sweep, Swept};
 use crate::campaign::{End, Strategy};
 use crate::fuzz::RunResult;
 use crate::fuzz::journal::Entry;
@@ -58,7 +58,7 @@ struct Task {
 }
 
 /// A job that has ended, and its index in the batch.
-type Reply = (u64, Job, Outcome);
+type Reply = (u64, Job, JobResult);
 
 /// The jobs that are chosen, until their results have counted.
 struct Rounds<'a, 'b, 'c> {
@@ -195,7 +195,7 @@ impl Sweep<'_> {
         self.work.campaign.run(&mut rounds, |Task { job, known, batch_index }| {
             let outcome = self.outcome(system, pairs, &job, &known, batch_index);
             let outcome = outcome.inspect_err(|error| self.work.lose(&self.run_of_seed(), error));
-            (batch_index, job, outcome.unwrap_or(Outcome::Nothing))
+            (batch_index, job, outcome.unwrap_or(JobResult::Nothing))
         });
     }
 
@@ -286,15 +286,15 @@ impl Rounds<'_, '_, '_> {
         }
     }
 
-    fn count(&mut self, key: Option<String>, job: Job, outcome: Outcome) {
+    fn count(&mut self, key: Option<String>, job: Job, outcome: JobResult) {
         let Self { sweep, system, pairs, agenda, .. } = self;
         agenda.done += 1;
         match (job, outcome) {
-            (Job::Strike(strike), Outcome::Struck(entry, blamed)) => {
+            (Job::Strike(strike), JobResult::Struck(entry, blamed)) => {
                 self.rotation.struck(key, entry.result.has_failed());
                 sweep.struck(system, &mut lock(pairs), agenda, strike, &entry, blamed);
             }
-            (Job::Count(first), Outcome::Counted(seconds)) => {
+            (Job::Count(first), JobResult::Counted(seconds)) => {
                 let seconds = lock(pairs).untried(&first, seconds);
                 seconds.into_iter().for_each(|second| agenda.queue.add(Job::Strike(second)));
             }

@@ -2,7 +2,7 @@
 //!
 //! The order of jobs depends only on earlier results. So a sweep continues by beginning again, and taking the known results from here.
 
-use super::{FOLDER, Outcome, Swept};
+use super::{FOLDER, JobResult, Swept};
 use crate::campaign::Journal;
 use crate::error::ScenarioError;
 use crate::fuzz::journal::Entry;
@@ -41,7 +41,7 @@ impl Header {
 
 #[derive(Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Line<O = Outcome> {
+pub(super) enum Line<O = JobResult> {
     Header(Header),
     /// The digest of a job's plan, and its outcome.
     Job(String, O),
@@ -53,7 +53,7 @@ pub(super) enum Line<O = Outcome> {
 #[derive(Default)]
 pub(super) struct Content {
     pub(super) header: Option<Header>,
-    pub(super) jobs: Vec<(String, Outcome)>,
+    pub(super) jobs: Vec<(String, JobResult)>,
     pub(super) swept: Option<Swept>,
     pub(super) inputs: Vec<Input>,
 }
@@ -69,7 +69,7 @@ impl Content {
         let mut add = |line: &[u8]| match serde_json::from_slice::<Line>(line) {
             Ok(Line::Header(header)) => content.header = Some(header),
             Ok(Line::Job(key, mut outcome)) => {
-                if let Outcome::Struck(entry, _) = &mut outcome {
+                if let JobResult::Struck(entry, _) = &mut outcome {
                     entry.run.strike.iter_mut().for_each(relocate);
                     entry.stored.iter_mut().for_each(|run| run.folder = store.folder().join(run.name()));
                 }
@@ -99,7 +99,7 @@ pub(super) enum Before {
 #[derive(Default)]
 pub(super) struct Known {
     journal: Journal,
-    known: BTreeMap<String, Vec<Outcome>>,
+    known: BTreeMap<String, Vec<JobResult>>,
     /// The last state that earlier commands have noted.
     swept: Option<Swept>,
     is_opened: bool,
@@ -127,7 +127,7 @@ impl Known {
                 old.difference(&header).or(stale).unwrap_or_else(|| "the build of hogwash".to_owned()),
             )
         });
-        known.journal.restart(&Line::<Outcome>::Header(header));
+        known.journal.restart(&Line::<JobResult>::Header(header));
         known.journal.check()?;
         Ok((known, changed.or(was_finished.then_some(Before::Finished))))
     }
@@ -149,7 +149,7 @@ impl Known {
         }
         let runs =
             std::mem::take(&mut self.known).into_values().flatten().filter_map(|outcome| match outcome {
-                Outcome::Struck(entry, _) => Some(*entry),
+                JobResult::Struck(entry, _) => Some(*entry),
                 _ => None,
             });
         let mut runs = Vec::from_iter(runs);
@@ -159,16 +159,17 @@ impl Known {
 
     /// The number of runs whose results it has, and nobody has taken.
     pub(super) fn runs(&self) -> u64 {
-        self.known.values().flatten().filter(|outcome| matches!(outcome, Outcome::Struck(..))).count() as u64
+        self.known.values().flatten().filter(|outcome| matches!(outcome, JobResult::Struck(..))).count()
+            as u64
     }
 
-    pub(super) fn take(&mut self, key: &str) -> Option<Outcome> {
+    pub(super) fn take(&mut self, key: &str) -> Option<JobResult> {
         self.known.get_mut(key)?.pop()
     }
 
     /// Adds `line`, after the `inputs` that it lacks. A run that the host has disturbed is left out, and so is all after an error.
-    pub(super) fn add(&mut self, line: &Line<&Outcome>, inputs: &Inputs) -> Result<(), ScenarioError> {
-        if matches!(line, Line::Job(_, Outcome::Struck(entry, _)) if entry.is_disturbed())
+    pub(super) fn add(&mut self, line: &Line<&JobResult>, inputs: &Inputs) -> Result<(), ScenarioError> {
+        if matches!(line, Line::Job(_, JobResult::Struck(entry, _)) if entry.is_disturbed())
             || self.journal.check().is_err()
         {
             return Ok(());

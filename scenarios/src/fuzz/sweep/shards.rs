@@ -2,7 +2,7 @@
 
 use super::journal::{self, Content, Header};
 use super::queue::Job;
-use super::{Outcome, State, Swept};
+use super::{JobResult, State, Swept};
 use crate::error::ScenarioError;
 use crate::fuzz::tally::Tally;
 use crate::fuzz::{MergeError, Merged, RunResult, Shard, Summary};
@@ -116,7 +116,7 @@ pub fn merge(stores: &[Store], name: &str, partial: bool) -> Result<(Merged, Vec
     let (mut sweeps, mut finished) = (BTreeMap::<u64, Swept>::new(), BTreeMap::<u64, u64>::new());
     for ((index, part), (_, _, content)) in parts {
         for (_, outcome) in content.jobs {
-            let Outcome::Struck(mut entry, _) = outcome else { continue };
+            let JobResult::Struck(mut entry, _) = outcome else { continue };
             (entry.batch_index, runs) = (runs, runs + 1);
             if let RunResult::Ended(summary) = &entry.result {
                 wall_ns = wall_ns.saturating_add(summary.wall_ns);

@@ -3,7 +3,7 @@
 use super::census::Census;
 use super::journal::{self, Before, Header, Known, Line};
 use super::rotation::Rotation;
-use super::{Notice, Outcome, Sweep, Swept};
+use super::{JobResult, Notice, Sweep, Swept};
 use crate::error::ScenarioError;
 use crate::fuzz::Batch;
 use crate::fuzz::journal::Entry;
@@ -45,7 +45,7 @@ impl Sweep<'_> {
         Ok(())
     }
 
-    pub(super) fn note(&self, line: &Line<&Outcome>) {
+    pub(super) fn note(&self, line: &Line<&JobResult>) {
         let added = lock(&self.journal).add(line, &lock(&self.work.inputs));
         if let Err(error) = added {
             self.work.lose(&self.run_of_seed(), &error);

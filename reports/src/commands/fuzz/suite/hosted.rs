@@ -146,9 +146,9 @@ fn of_cargo(results: &Results<'_>, output: &[String], shows_output: bool) -> Vec
         vec![String::new(), format!("running {}", sim::text::counted(results.rows.len(), "test"))];
     lines.extend(output.iter().filter(|_| shows_output).cloned());
     let word = |row: &Row<'_>| match row.status {
-        Status::Skipped => "ignored",
+        _ if row.fails() => "FAILED",
         Status::Passed => "ok",
-        _ => "FAILED",
+        _ => "ignored",
     };
     lines.extend(results.rows.iter().map(|row| format!("test {} ... {}", row.name, word(row))));
     let [passed, failed, ignored] =

@@ -1,15 +1,16 @@
-//! The verdicts of tests: as text, as JSON lines, as JUnit XML, and for GitHub.
+//! The verdicts of tests: as text, as JSON lines, and as a report for CI.
 
 use super::project;
-use super::unit::write_whole;
 use super::{Suites, cause};
+use crate::baseline::USUAL_FILE;
+use crate::commands::outputs;
 use crate::exit::Exit;
-use crate::forms::github;
+use crate::finding::{Finding, Place, REPRODUCE, Report, Rule, in_repository, incomplete};
 use crate::interrupt;
+use crate::junit::{Case, CaseResult, Problem, Suite};
 use crate::run::conclusion::listed;
 use crate::run::flake::{self, Flake};
-use anyhow::{Context, Result};
-use render::junit::{self, Case, Outcome, Problem};
+use anyhow::Result;
 use scenarios::store::StoredRun;
 use scenarios::suite::{Examined, Rate, Status, Test, Trial};
 use serde_json::{Value, json};
@@ -26,6 +27,7 @@ const OTHERS_MAX: usize = 3;
 const SEEDS_MAX: usize = 10;
 const ONLY_INSIDE: &str = "A broken test has failed on every seed. If it passes without hogwash, it may need the internet \
     or a server of the host, or rely on how long computing takes; `--skip NAME` leaves it out.";
+const FAILS: &str = "A test fails under some schedules and speeds, or under all.";
 const KINDS: [(SeedKind, &str); 3] =
     [(SeedKind::Plain, "plain"), (SeedKind::Pauses, "with pauses"), (SeedKind::Stalls, "with stalls")];
 
@@ -35,6 +37,8 @@ pub(super) struct Row<'a> {
     pub(super) name: &'a str,
     pub(super) test: &'a Test,
     pub(super) status: Status,
+    /// Whether it has failed, and the baseline has that.
+    is_known: bool,
     /// If it has failed, all about that but its headline.
     pub(super) lines: Vec<String>,
 }
@@ -46,6 +50,13 @@ pub(super) struct Results<'a> {
     pub(super) rows: Vec<Row<'a>>,
 }
 
+impl Row<'_> {
+    /// Whether it fails the command.
+    pub(super) fn fails(&self) -> bool {
+        self.status > Status::Passed && !self.is_known
+    }
+}
+
 fn rate(Rate { failed, runs }: Rate) -> String {
     format!("{failed} of {runs}")
 }
@@ -55,7 +66,9 @@ impl<'a> Results<'a> {
         let mut results = Self { suites, all: units.iter().copied().zip(all).collect(), rows: Vec::new() };
         for (unit, examined) in units.iter().zip(all) {
             for (name, test) in &examined.tests {
-                let mut row = Row { unit: *unit, name, test, status: test.status(), lines: Vec::new() };
+                let status = test.status();
+                let is_known = status > Status::Passed && suites.is_known(*unit, name);
+                let mut row = Row { unit: *unit, name, test, status, is_known, lines: Vec::new() };
                 row.lines = results.lines(&row).unwrap_or_default();
                 results.rows.push(row);
             }
@@ -104,6 +117,15 @@ impl<'a> Results<'a> {
         words.join(" ")
     }
 
+    /// The command that accepts the failure of `row`, unless it has none, or a known one.
+    fn accepting(&self, row: &Row<'_>) -> Option<String> {
+        let Suites { arguments, project, host, .. } = self.suites;
+        let file = arguments.campaign.baseline.as_deref().unwrap_or(Path::new(USUAL_FILE));
+        // A build tool starts hogwash in another folder than the user's.
+        let file = if host.is_some() { project.here.join(file) } else { file.to_owned() };
+        row.fails().then(|| self.suites.acceptance(row.unit, row.name).command(Some(&file)))
+    }
+
     fn rates(&self, row: &Row<'_>) -> String {
         let kinds = KINDS.map(|(kind, words)| (row.test.rate(|_, own| own == kind), words));
         let kinds = kinds
@@ -150,11 +172,12 @@ impl<'a> Results<'a> {
         }
         match &test.cause {
             Some(cause) => lines.extend(cause::flake(project, cause, row.name).lines()),
-            None if row.status == Status::Flaky && arguments.seeds > 1 => {
+            None if row.status == Status::Flaky && arguments.seeds > 1 && !row.is_known => {
                 lines.push("cause: none was found in time".to_owned())
             }
             None => {}
         }
+        lines.extend(self.accepting(row).map(|command| format!("Accept with: {command}")));
         lines.push(format!("Reproduce with: {}", self.reproduce(row, trial)));
         if let Some(stored) = test.stored.as_ref().filter(|_| self.suites.host.is_none()) {
             lines.push(format!(
@@ -175,7 +198,8 @@ impl<'a> Results<'a> {
             1 => format!(", on seed {named}"),
             count => format!(", on the seeds {named}{}", if count > SEEDS_MAX { " …" } else { "" }),
         };
-        let (word, new) = (row.status.word().to_uppercase(), if row.test.is_new { " (new)" } else { "" });
+        let word = if row.is_known { "known" } else { row.status.word() }.to_uppercase();
+        let new = if row.test.is_new { " (new)" } else { "" };
         format!("{word} {}{new}: fails {} of {}{on}", self.title(row), all.failed, counted(all.runs, "run"))
     }
 
@@ -183,13 +207,22 @@ impl<'a> Results<'a> {
         self.rows.iter().filter(|row| row.status == status).count()
     }
 
+    fn has_run(&self) -> bool {
+        self.count(Status::Skipped) < self.rows.len()
+    }
+
+    /// The tests that fail the command.
     pub(super) fn failures(&self) -> impl Iterator<Item = &Row<'a>> {
-        self.rows.iter().filter(|row| row.status > Status::Passed)
+        self.rows.iter().filter(|row| row.fails())
+    }
+
+    fn known(&self) -> impl Iterator<Item = &Row<'a>> {
+        self.rows.iter().filter(|row| row.is_known)
     }
 
     /// What is no verdict of a test, and the counts.
     pub(super) fn summary(&self) -> Vec<String> {
-        let (mut lines, has_run) = (Vec::new(), self.count(Status::Skipped) < self.rows.len());
+        let (mut lines, has_run) = (Vec::new(), self.has_run());
         for (unit, examined) in &self.all {
             let label = &self.suites.units[*unit].label;
             let seeds = |seeds: &std::collections::BTreeSet<u64>| {
@@ -232,7 +265,8 @@ impl<'a> Results<'a> {
         lines.extend(
             names(&|row| row.test.is_new).map(|names| format!("new, and so run on further seeds: {names}")),
         );
-        lines.extend((self.count(Status::Broken) > 0).then(|| ONLY_INSIDE.to_owned()));
+        lines.extend(self.known().map(|row| self.headline(row)));
+        lines.extend(self.failures().any(|row| row.status == Status::Broken).then(|| ONLY_INSIDE.to_owned()));
         let unstored = self.all.iter().find_map(|(_, examined)| examined.unstored.as_ref());
         lines.extend(unstored.map(|why| format!("a failing run isn't stored: {why}")));
         let left = self.left();
@@ -288,53 +322,94 @@ impl<'a> Results<'a> {
             "alone": of(row.test.rate(|is_alone, _| is_alone)), "new": row.test.is_new, "seeds": row.test.seeds,
             "failure": end.map(|end| end.step.word()), "message": end.map_or(&row.test.skip, |end| &end.detail),
             "cause": row.test.cause.as_ref().map(|cause| cause::json(&self.suites.project, cause)),
-            "reproduce": trial.map(|trial| self.reproduce(row, trial)),
+            "reproduce": trial.map(|trial| self.reproduce(row, trial)), "is-new": row.fails(), "accept-with": self.accepting(row),
             "run": row.test.stored.as_ref().map(|stored| stored.folder.display().to_string())})
     }
 
-    fn junit(&self) -> String {
+    fn cases(&self) -> Vec<Case> {
         let class = |unit: usize| self.suites.units[unit].label.trim_start_matches("./").replace('/', ".");
         let case = |row: &Row<'_>| {
-            let problem = || {
-                Problem::new(row.status.word(), format!("{}\n{}", row.lines.join("\n"), self.headline(row)))
-            };
-            let outcome = match row.status {
-                Status::Skipped => Outcome::Skipped(row.test.skip.clone()),
-                Status::Passed => Outcome::Passed,
-                _ => Outcome::Failure(problem()),
+            let text = || format!("{}\n{}", row.lines.join("\n"), self.headline(row));
+            let result = match row.status {
+                Status::Skipped => CaseResult::Skipped(row.test.skip.clone()),
+                Status::Passed => CaseResult::Passed,
+                _ if row.is_known => {
+                    CaseResult::Skipped(format!("as in the baseline: {}", self.headline(row)))
+                }
+                _ => CaseResult::Failure(Problem::new(row.status.word(), text())),
             };
             let name = if row.name.is_empty() { self.title(row) } else { row.name.to_owned() };
-            Case {
-                class: class(row.unit),
-                name,
-                seconds: row.test.length_ns as f64 / 1e9,
-                outcome,
-                output: String::new(),
-            }
+            Case { seconds: row.test.length_ns as f64 / 1e9, ..Case::new(&class(row.unit), &name, result) }
         };
         let mut cases = Vec::from_iter(self.rows.iter().map(case));
-        let is_empty = self.count(Status::Skipped) == self.rows.len();
         for (unit, examined) in &self.all {
             let of_first = examined
                 .first
                 .as_ref()
                 .and_then(|first| first.error.as_ref())
-                .filter(|_| is_empty && examined.errors.is_empty());
+                .filter(|_| !self.has_run() && examined.errors.is_empty());
             for error in examined.errors.keys().chain(of_first) {
-                let outcome = Outcome::Error(Problem::new("no-verdict", error.clone()));
-                cases.push(Case {
-                    class: class(*unit),
-                    name: "no verdict".to_owned(),
-                    seconds: 0.0,
-                    outcome,
-                    output: String::new(),
-                });
+                let result = CaseResult::Error(Problem::new("no-verdict", error.clone()));
+                cases.push(Case::new(&class(*unit), "no verdict", result));
             }
         }
-        let name =
-            Vec::from_iter(project::portable(&self.suites.arguments.program).iter().map(|word| quoted(word)))
-                .join(" ");
-        junit::document(&name, junit::Suite::of(&name, &cases), &cases)
+        cases
+    }
+
+    /// The line of the project at which `row` has failed, if its message begins with that, or else the folder of the command.
+    fn place(&self, row: &Row<'_>) -> Place {
+        let Suites { project, units, .. } = self.suites;
+        let folder = units[row.unit].folder.as_ref().unwrap_or(&project.here);
+        let line = || {
+            let (_, place) = row.test.failure()?.failure(row.name)?.shape();
+            let mut parts = place.split(':');
+            let (file, line) = (folder.join(parts.next()?), parts.next()?.parse().ok()?);
+            Some(Place { line: Some(line), ..Place::of(in_repository(&file).filter(|_| file.is_file())?) })
+        };
+        let folder = || in_repository(folder).filter(|path| !path.is_empty()).unwrap_or(".".to_owned());
+        line().unwrap_or_else(|| Place::of(folder()))
+    }
+
+    /// Why tests that fail may be missing.
+    fn gap(&self) -> Option<&'static str> {
+        let has = |is_so: fn(&Examined) -> bool| self.all.iter().any(|(_, examined)| is_so(examined));
+        if self.left() > 0 || interrupt::has_come() {
+            Some("it has ended before its last seed")
+        } else {
+            (!self.has_run() || has(|one| !one.errors.is_empty() || one.never_starts()))
+                .then_some("some tests aren't judged")
+        }
+    }
+
+    fn for_ci(&self) -> Report {
+        let words = project::portable(&self.suites.arguments.program);
+        let title = Vec::from_iter(words.iter().map(|word| quoted(word))).join(" ");
+        let failed = || self.failures().chain(self.known());
+        let finding = |row: &Row<'_>| {
+            let (label, rule) = (&self.suites.units[row.unit].label, Rule::new("test", FAILS));
+            Finding {
+                gist: row.lines.first().cloned(),
+                evidence: row.lines.clone(),
+                run: row.test.failure().map(|trial| self.reproduce(row, trial)).unwrap_or_default(),
+                fails: row.fails(),
+                ..Finding::new(label, rule, row.name.to_owned(), self.headline(row), self.place(row))
+            }
+        };
+        let adopted = |row: &Row<'_>| {
+            self.suites.acceptance(row.unit, row.name).line(row.lines.first().map_or("", String::as_str))
+        };
+        Report {
+            subject: title.clone(),
+            file: ".".to_owned(),
+            findings: failed().map(finding).collect(),
+            incompleteness: self.gap().map(|why| incomplete("search", why)),
+            help: REPRODUCE,
+            suites: vec![Suite::of(&title, self.cases())],
+            markdown: render::markdown::block(&harmless(&self.text())),
+            adoption: failed().map(adopted).collect(),
+            title,
+            ..Report::default()
+        }
     }
 
     pub(super) fn exit(&self) -> Exit {
@@ -348,8 +423,9 @@ impl<'a> Results<'a> {
             () if has(|examined| examined.seeds == 0) => Exit::NothingRan,
             () if has(|examined| !examined.errors.is_empty()) => Exit::NothingRan,
             // A build tool goes on to its other packages, whose tests its filter may match.
-            () if self.count(Status::Passed) == 0 && self.suites.host.is_none() => Exit::NothingRan,
-            () if self.suites.arguments.campaign.strict && self.count(Status::Passed) == 0 => {
+            () if !self.has_run()
+                && (self.suites.host.is_none() || self.suites.arguments.campaign.strict) =>
+            {
                 Exit::NothingRan
             }
             () if self.suites.arguments.campaign.strict && self.left() > 0 => Exit::Undecided,
@@ -369,21 +445,9 @@ impl<'a> Results<'a> {
         all.values().for_each(|(run, flakes)| flake::keep(run, flakes));
     }
 
-    /// Writes the JUnit file, if one was asked for. What is no plain file, such as a pipe, gets only the `last` results.
-    fn write_junit(&self, is_last: bool) -> Result<()> {
-        let Some(path) = &self.suites.arguments.campaign.junit else { return Ok(()) };
-        let written = match path.symlink_metadata() {
-            Ok(file) if !file.is_file() && !is_last => Ok(()),
-            Ok(file) if !file.is_file() => std::fs::write(path, self.junit()),
-            _ => write_whole(path, &self.junit()),
-        };
-        written.with_context(|| format!("`{}` cannot be written", path.display()))
-    }
-
     /// Prints and writes the verdicts before further runs refine them, since those may take long, or never end.
     pub(super) fn report_so_far(&self) {
-        // The last report says if it can't be written.
-        let _ = self.write_junit(false);
+        outputs::write_so_far(&self.suites.arguments.campaign, self.for_ci());
         if self.suites.host.is_some() {
             return;
         }
@@ -398,9 +462,9 @@ impl<'a> Results<'a> {
 
     /// Prints and writes all that was asked for.
     pub(super) fn report(&self) -> Result<Exit> {
-        let Suites { program, host, .. } = self.suites;
+        let Suites { program, arguments, host, .. } = self.suites;
         self.keep_causes();
-        let mut written = self.write_junit(true);
+        let unwritten = outputs::write(program, &arguments.campaign, self.for_ci());
         if let Some(host) = host {
             host.report(self.suites, self)?;
         } else if program.json() {
@@ -415,19 +479,6 @@ impl<'a> Results<'a> {
         } else {
             println!("{}", harmless(&self.text()));
         }
-        if std::env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true") {
-            self.failures().for_each(|row| {
-                eprint!("{}", github::annotation("error", None, &self.headline(row), &row.lines.join("\n")))
-            });
-            written = written.and(github::summarize(&render::markdown::block(&harmless(&self.text()))));
-        }
-        let exit = self.exit();
-        // A failure says more than that its report is missing.
-        match written {
-            Err(error) if exit == Exit::Success => return Err(error),
-            Err(error) => eprintln!("error: {error:#}"),
-            Ok(()) => {}
-        }
-        Ok(exit)
+        Ok(outputs::despite(self.exit(), unwritten))
     }
 }

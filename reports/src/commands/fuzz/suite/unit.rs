@@ -73,7 +73,7 @@ impl ScenarioFile {
 }
 
 /// Writes a file whole or not at all, so that neither another command nor a full disk leaves a part.
-pub(super) fn write_whole(path: &Path, text: &str) -> std::io::Result<()> {
+fn write_whole(path: &Path, text: &str) -> std::io::Result<()> {
     use std::os::unix::fs::PermissionsExt;
     let path = std::path::absolute(path)?;
     let folder = path.parent().unwrap_or(&path);

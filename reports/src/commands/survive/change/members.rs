@@ -5,7 +5,7 @@ use super::versions::{by_keys, check_ambiguity, describe_both, is_same, old_argu
 use crate::batch::selection::Selection as Selected;
 use crate::cli::FuzzArgs;
 use crate::commands::survive::described::{Described, own_files};
-use crate::commands::survive::{SurviveArgs, again, call, despite, files, judge, open, say, say_notes, show};
+use crate::commands::survive::{Files, SurviveArgs, about, call, despite, judge, open, say, say_notes, show};
 use crate::exit::Exit;
 use crate::program::Program;
 use crate::run::software;
@@ -114,7 +114,7 @@ pub(in crate::commands::survive) fn rehearse(
         return Ok(Exit::Success);
     }
     outline.iter().for_each(|line| say(program, line));
-    files::make_folders(&files::files_of(arguments))?;
+    Files::of(arguments).make_folders()?;
     let Some(opened) = open(program, arguments, new)? else { return Ok(Exit::NothingRan) };
     let plans = &rehearsal.members.plans;
     let mut notes = opened.described.notes.clone();
@@ -134,19 +134,12 @@ pub(in crate::commands::survive) fn rehearse(
         say_unusable(program, &why, None);
         return Ok(Exit::NothingRan);
     }
-    let about = About {
-        before: before.or(arguments.campaign.adopt.as_ref().map(|_| answers.clone())),
-        fail_on: arguments.fail_on,
-        notes,
-        rare: 0,
-        seconds: begun.elapsed().as_secs(),
-        again: again(program, "survive", arguments),
-        file: opened.described.file.clone(),
-    };
+    let about = about(program, arguments, &plans[1], (before, &answers), begun);
+    let about = About { notes, file: opened.described.file.clone(), ..about };
     let (start, rollout) =
         (Start::default(), Rollout { summary, outline, stages, differences: Vec::new(), is_one_run: true });
     let survey = Survey::of(&plans[1], &start, &answers, answers.len(), &about, call(program)).with(&rollout);
-    let unwritten = show(program, &files::files_of(arguments), &survey);
+    let unwritten = show(program, &Files::of(arguments), &survey);
     let exit = match judge(&survey, false, arguments.campaign.strict) {
         Exit::Success if !is_decided => Exit::NothingRan,
         exit => exit,

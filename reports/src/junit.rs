@@ -1,25 +1,29 @@
 //! Writes JUnit XML, in the schema that Jenkins and most other readers use.
 
-use crate::markup::Markup;
+use render::markup::Markup;
 use std::fmt::Display;
-use std::io::{self, Write};
+use std::io::{self, Seek as _, Write};
+use tempfile::SpooledTempFile;
+
+/// The most bytes of a suite's cases that stay in memory. A batch may have millions of runs.
+const IN_MEMORY_MOST: usize = 1 << 20;
 
 /// A test case.
-pub struct Case {
+pub(crate) struct Case {
     /// Its class: packages and a name, separated by dots.
-    pub class: String,
+    pub(crate) class: String,
     /// Its name.
-    pub name: String,
+    pub(crate) name: String,
     /// How long it took.
-    pub seconds: f64,
+    pub(crate) seconds: f64,
     /// Its result.
-    pub outcome: Outcome,
+    pub(crate) result: CaseResult,
     /// What it printed; may be empty.
-    pub output: String,
+    pub(crate) output: String,
 }
 
 /// The result of a case.
-pub enum Outcome {
+pub(crate) enum CaseResult {
     /// It passed.
     Passed,
     /// It tested nothing, for this reason.
@@ -31,25 +35,30 @@ pub enum Outcome {
 }
 
 /// Why a case didn't pass.
-pub struct Problem {
+pub(crate) struct Problem {
     /// A word for its kind.
-    pub kind: String,
+    pub(crate) kind: String,
     /// One line.
-    pub message: String,
+    pub(crate) message: String,
     /// All details.
-    pub text: String,
+    pub(crate) text: String,
 }
 
 impl Problem {
     /// A problem whose message is the first line of `text`.
-    pub fn new(kind: &str, text: String) -> Self {
+    pub(crate) fn new(kind: &str, text: String) -> Self {
         Self { kind: kind.to_owned(), message: text.lines().next().unwrap_or_default().to_owned(), text }
     }
 }
 
 impl Case {
+    /// One that took no time, and printed nothing.
+    pub(crate) fn new(class: &str, name: &str, result: CaseResult) -> Self {
+        Self { class: class.to_owned(), name: name.to_owned(), seconds: 0.0, result, output: String::new() }
+    }
+
     /// Its element, and a line break.
-    pub fn xml(&self) -> String {
+    fn xml(&self) -> String {
         let (mut markup, time) = (Markup::default(), format!("{:.3}", self.seconds));
         let attributes: [(&str, &dyn Display); 3] =
             [("classname", &self.class), ("name", &self.name), ("time", &time)];
@@ -57,11 +66,11 @@ impl Case {
             let mut problem = |element, Problem { kind, message, text }: &Problem| {
                 case.leaf(element, &[("message", message), ("type", kind)], text);
             };
-            match &self.outcome {
-                Outcome::Passed => {}
-                Outcome::Failure(failure) => problem("failure", failure),
-                Outcome::Error(error) => problem("error", error),
-                Outcome::Skipped(why) => case.leaf("skipped", &[("message", why)], ""),
+            match &self.result {
+                CaseResult::Passed => {}
+                CaseResult::Failure(failure) => problem("failure", failure),
+                CaseResult::Error(error) => problem("error", error),
+                CaseResult::Skipped(why) => case.leaf("skipped", &[("message", why)], ""),
             }
             if !self.output.is_empty() {
                 case.leaf("system-out", &[], &self.output);
@@ -72,32 +81,27 @@ impl Case {
 }
 
 /// The number of cases by result, and their time.
-#[derive(Clone, Copy, Debug, Default)]
-pub struct Counts {
+#[derive(Clone, Copy, Default)]
+struct Counts {
     tests: u64,
     failures: u64,
     errors: u64,
     skipped: u64,
-    /// The time of all cases.
-    pub seconds: f64,
+    seconds: f64,
 }
 
 impl Counts {
-    /// These counts with `case`.
-    #[must_use]
-    pub fn with(self, case: &Case) -> Self {
-        self.and(Self {
+    fn of(case: &Case) -> Self {
+        Self {
             tests: 1,
-            failures: u64::from(matches!(case.outcome, Outcome::Failure(_))),
-            errors: u64::from(matches!(case.outcome, Outcome::Error(_))),
-            skipped: u64::from(matches!(case.outcome, Outcome::Skipped(_))),
+            failures: u64::from(matches!(case.result, CaseResult::Failure(_))),
+            errors: u64::from(matches!(case.result, CaseResult::Error(_))),
+            skipped: u64::from(matches!(case.result, CaseResult::Skipped(_))),
             seconds: case.seconds,
-        })
+        }
     }
 
-    /// The sum of both.
-    #[must_use]
-    pub fn and(self, other: Self) -> Self {
+    fn and(self, other: Self) -> Self {
         Self {
             tests: self.tests + other.tests,
             failures: self.failures + other.failures,
@@ -108,42 +112,52 @@ impl Counts {
     }
 }
 
-/// A test suite without its cases.
-#[derive(Default)]
-pub struct Suite {
-    /// Its name.
-    pub name: String,
-    /// The counts of its cases.
-    pub counts: Counts,
+/// A test suite.
+pub(crate) struct Suite {
+    name: String,
+    counts: Counts,
+    /// The elements of its cases, or why these couldn't be kept.
+    cases: io::Result<SpooledTempFile>,
     /// Names and values that describe it.
-    pub properties: Vec<(&'static str, String)>,
+    pub(crate) properties: Vec<(&'static str, String)>,
     /// What it printed; may be empty.
-    pub output: String,
+    pub(crate) output: String,
 }
 
 impl Suite {
-    /// The suite of `cases`.
-    pub fn of(name: &str, cases: &[Case]) -> Self {
-        let counts = cases.iter().fold(Counts::default(), Counts::with);
-        Self { name: name.to_owned(), counts, ..Self::default() }
+    pub(crate) fn of(name: &str, cases: impl IntoIterator<Item = Case>) -> Self {
+        let (counts, properties, output) = Default::default();
+        let empty = Ok(SpooledTempFile::new(IN_MEMORY_MOST));
+        let mut suite = Self { name: name.to_owned(), counts, cases: empty, properties, output };
+        cases.into_iter().for_each(|case| suite.add(&case));
+        suite
+    }
+
+    pub(crate) fn add(&mut self, case: &Case) {
+        self.counts = self.counts.and(Counts::of(case));
+        if let Ok(cases) = &mut self.cases
+            && let Err(error) = cases.write_all(case.xml().as_bytes())
+        {
+            self.cases = Err(error);
+        }
+    }
+
+    /// Replaces the sum of its cases' times, if they have run together.
+    pub(crate) fn set_time(&mut self, seconds: f64) {
+        self.counts.seconds = seconds;
     }
 }
 
-/// Writes a file with `suites`. `cases` writes the [elements](Case::xml) of the suite with an index, so they needn't be in memory.
-pub fn write<W: Write>(
-    sink: &mut W,
-    name: &str,
-    suites: &[Suite],
-    mut cases: impl FnMut(usize, &mut W) -> io::Result<()>,
-) -> io::Result<()> {
+/// Writes a file with `suites`.
+pub(crate) fn write(sink: &mut dyn Write, name: &str, suites: &mut [Suite]) -> io::Result<()> {
     let all = suites.iter().fold(Counts::default(), |all, suite| all.and(suite.counts));
     // The schema has no `skipped` for the whole file.
     writeln!(sink, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites {}>", attributes(name, all))?;
-    for (index, Suite { name, counts, properties, output }) in suites.iter().enumerate() {
+    for Suite { name, counts, cases, properties, output } in suites {
         let (mut head, mut tail) = (Markup::default(), Markup::default());
         if !properties.is_empty() {
             head.element("properties", &[], |all| {
-                for (name, value) in properties {
+                for (name, value) in &*properties {
                     all.leaf("property", &[("name", name), ("value", value)], "");
                 }
             });
@@ -153,39 +167,19 @@ pub fn write<W: Write>(
         }
         let attributes = attributes(name, *counts);
         writeln!(sink, "<testsuite {attributes} skipped=\"{}\">{}", counts.skipped, head.finish())?;
-        cases(index, sink)?;
+        let cases = cases.as_mut().map_err(|error| io::Error::other(format!("a temporary file: {error}")))?;
+        cases.rewind()?;
+        io::copy(cases, sink)?;
         writeln!(sink, "{}</testsuite>", tail.finish())?;
     }
     writeln!(sink, "</testsuites>")
 }
 
 /// A file with one suite.
-pub fn document(name: &str, suite: Suite, cases: &[Case]) -> String {
+pub(crate) fn document(suite: Suite) -> String {
     let mut bytes = Vec::new();
-    write(&mut bytes, name, &[suite], |_, sink| {
-        cases.iter().try_for_each(|case| sink.write_all(case.xml().as_bytes()))
-    })
-    .expect("memory takes any write");
+    write(&mut bytes, &suite.name.clone(), &mut [suite]).expect("a few cases stay in memory");
     String::from_utf8(bytes).expect("only text was written")
-}
-
-/// One file with the suites of two that [`write()`] has written. `None` if either is something else.
-pub fn joined(first: &str, second: &str) -> Option<String> {
-    // Markup within names and texts is escaped, so these are the root's own tags.
-    let parts = |file: &str| {
-        let (head, suites) = file.split_once("<testsuites ")?.1.split_once(">\n")?;
-        let number =
-            |name: &str| head.split_once(&format!(" {name}=\""))?.1.split('"').next().map(str::to_owned);
-        let count = |name: &str| number(name)?.parse().ok();
-        let (tests, failures, errors) = (count("tests")?, count("failures")?, count("errors")?);
-        let counts = Counts { tests, failures, errors, skipped: 0, seconds: number("time")?.parse().ok()? };
-        Some((counts, suites.strip_suffix("</testsuites>\n")?.to_owned()))
-    };
-    let ((counts, suites), (more, further)) = (parts(first)?, parts(second)?);
-    let head = attributes("hogwash", counts.and(more));
-    Some(format!(
-        "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites {head}>\n{suites}{further}</testsuites>\n"
-    ))
 }
 
 fn attributes(name: &str, Counts { tests, failures, errors, seconds, .. }: Counts) -> String {
@@ -203,25 +197,27 @@ mod tests {
     fn a_file_counts_its_cases_and_escapes_their_text() {
         let problem = || Problem::new("kind", "<one>\ntwo".to_owned());
         let outcomes = [
-            Outcome::Passed,
-            Outcome::Skipped("why".to_owned()),
-            Outcome::Failure(problem()),
-            Outcome::Failure(problem()),
-            Outcome::Error(problem()),
+            CaseResult::Passed,
+            CaseResult::Skipped("why".to_owned()),
+            CaseResult::Failure(problem()),
+            CaseResult::Failure(problem()),
+            CaseResult::Error(problem()),
         ];
-        let cases = outcomes.map(|outcome| Case {
-            class: "a".to_owned(),
-            name: "b".to_owned(),
-            seconds: 0.5,
-            outcome,
-            output: String::new(),
-        });
-        let file = document("all", Suite::of("\"&", &cases), &cases);
+        let cases = outcomes.map(|result| Case { seconds: 0.5, ..Case::new("a", "b", result) });
+        let file = document(Suite::of("\"&", cases));
         let file = roxmltree::Document::parse(&file).unwrap();
         let find = |name| file.descendants().find(|node| node.has_tag_name(name)).unwrap();
         let values = ["name", "tests", "failures", "errors", "skipped", "time"];
         let values = values.map(|name| find("testsuite").attribute(name).unwrap());
         assert_eq!(values, ["\"&", "5", "2", "1", "1", "2.500"]);
         assert_eq!(find("error").attribute("message"), Some("<one>"));
+    }
+
+    #[test]
+    fn cases_that_do_not_fit_in_memory_are_written_whole() {
+        let cases = (0..30_000).map(|number| Case::new("a", &number.to_string(), CaseResult::Passed));
+        let suite = Suite::of("long", cases);
+        assert!(suite.cases.as_ref().unwrap().is_rolled());
+        assert_eq!(document(suite).matches("<testcase ").count(), 30_000);
     }
 }
