@@ -77,6 +77,13 @@ pub(crate) fn accepted_answers<'a>(
     &known - &new
 }
 
+/// The values of `--check` that ask about the cause of `finding`.
+fn check_names(finding: &Finding<'_>) -> Vec<String> {
+    let mut names = survive::check::names(finding);
+    names.retain(|name| name != Start::ID || finding.answers[0].is_aimed);
+    names
+}
+
 fn is_open(answer: &Answer) -> bool {
     !answer.unseen.is_empty() || answer.outcome == Outcome::Undecided || answer.is_unconfirmed
 }
@@ -470,10 +477,8 @@ impl<'a> Survey<'a> {
         if self.rollout.is_some() {
             return self.again.clone();
         }
-        let names = survive::check::names(finding)
-            .into_iter()
-            .filter(|name| name != Start::ID || finding.answers[0].is_aimed);
-        names.fold(self.again.clone(), |command, name| format!("{command} --check {}", quoted(&name)))
+        let flags = check_names(finding).into_iter().map(|name| format!(" --check {}", quoted(&name)));
+        self.again.clone() + &String::from_iter(flags)
     }
 
     /// The lines below a row. A failure refers to its findings, which have the causes.

@@ -46,6 +46,7 @@ use repeat::call;
 use scenarios::sandbox::Cut;
 use sim::plan::Plan;
 use sim::text::{counted, quoted};
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 use survive::answer::{Answer, Outcome};
@@ -71,7 +72,7 @@ pub struct SurviveArgs {
     /// Ask only the question with this ID, such as `crash:db`, a family such as `races`, or those with these words, such as `"loses power"`
     #[arg(long, value_name = "WORDS")]
     pub only: Vec<String>,
-    /// Check the fix of a finding, which prints this flag: ask about its cause, at the steps that the code has now
+    /// Check the fix of a finding, by its ID or as it prints this flag: ask about its cause, at the steps that the code has now
     #[arg(long, value_name = "CAUSE", conflicts_with = "adopt")]
     pub check: Vec<String>,
     /// Don't make the second run that finds the lines of code of the findings
@@ -153,10 +154,14 @@ fn say_notes(program: &Program, notes: &[String]) {
 pub(crate) fn survive(program: &Program, arguments: &SurviveArgs) -> Result<Exit> {
     let story = import::Story::at(Path::new(&arguments.system)).map(|(story, _)| story);
     story.iter().for_each(|story| say(program, &story.why()));
-    let given = [arguments.only.clone(), arguments.check.clone()].concat();
+    let of_findings =
+        if arguments.from.is_none() { kept::checks(&program.common.store) } else { BTreeMap::new() };
+    let names = |name: &String| of_findings.get(name).cloned().unwrap_or_else(|| vec![name.clone()]);
+    let check = Vec::from_iter(arguments.check.iter().flat_map(names));
+    let given = [arguments.only.clone(), check.clone()].concat();
     let only =
         story.filter(|_| given.is_empty() && !arguments.all).map(|story| vec![story.question.to_owned()]);
-    let arguments = &SurviveArgs { only: only.unwrap_or(given), ..arguments.found(program)? };
+    let arguments = &SurviveArgs { only: only.unwrap_or(given), check, ..arguments.found(program)? };
     let before = files::before(&arguments.campaign)?;
     if let Some(from) = &arguments.from {
         ensure!(
@@ -421,7 +426,7 @@ fn show(program: &Program, files: &Files<'_>, survey: &Survey<'_>) -> Vec<anyhow
     unwritten.extend(outputs::write(program, files.flags, scanning::report(survey)));
     match kept::write(&program.common.store, survey) {
         Ok(path) => path.iter().for_each(|path| say(program, &format!("Page: {}", path.display()))),
-        Err(error) => eprintln!("warning: the store can't keep the page: {error}"),
+        Err(error) => eprintln!("warning: the store can't keep the findings: {error}"),
     }
     unwritten
 }

@@ -36,7 +36,7 @@ pub struct TestArgs {
     #[arg(long, value_name = "OLD", conflicts_with = "program")]
     pub from: Option<String>,
     /// Inject only these kinds of fault: partitions, crashes, power, disks, clocks, poison or config, with commas between them
-    #[arg(long, value_name = "KINDS", value_delimiter = ',', conflicts_with_all = ["program", "from"])]
+    #[arg(long, value_name = "KINDS", value_delimiter = ',', value_parser = strategy::class, conflicts_with_all = ["program", "from"])]
     pub faults: Vec<FaultClass>,
     /// The command that runs your tests, such as `go test ./...`, `cargo test`, `pytest`, `mvn test` or `node --test`
     #[arg(last = true, value_name = "COMMAND")]

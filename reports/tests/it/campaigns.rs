@@ -1,6 +1,8 @@
-//! What batches, sweeps and surveys have in common.
+//! What all strategies have in common.
 #![expect(clippy::disallowed_methods, reason = "tests read files of the machine")]
 #![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
+
+mod matrix;
 
 use std::process::Command;
 
@@ -31,14 +33,18 @@ impl Folder {
         Self(folder)
     }
 
-    /// Returns both outputs.
-    #[track_caller]
-    fn expect(&self, arguments: &str, code: i32) -> String {
+    /// Returns the exit code and both outputs.
+    fn run(&self, arguments: &str) -> (Option<i32>, String) {
         let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
         command.args(arguments.split(' ')).env("HOGWASH_SHRINK_FOR", "0s").env_remove("GITHUB_ACTIONS");
         let output = command.current_dir(&self.0).output().unwrap();
-        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert_eq!(output.status.code(), Some(code), "{arguments}\n{text}");
+        (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+    }
+
+    #[track_caller]
+    fn expect(&self, arguments: &str, code: i32) -> String {
+        let (actual, text) = self.run(arguments);
+        assert_eq!(actual, Some(code), "{arguments}\n{text}");
         text
     }
 
@@ -124,6 +130,18 @@ fn a_survey_stops_at_its_first_failure_unless_the_baseline_has_that() {
 }
 
 #[test]
+fn check_takes_the_id_of_a_finding() {
+    needs_programs!();
+    let (folder, survive) = (Folder::new(), "survive x.toml --costs none --jobs 1");
+    folder.expect(&format!("{survive} --set db.env=SYNC=no --only power-loss:db --json a.jsonl"), 1);
+    let finding: serde_json::Value =
+        serde_json::from_str(folder.read("a.jsonl").lines().next().unwrap()).unwrap();
+    let check = format!("{survive} --check {}", finding["id"].as_str().unwrap());
+    folder.expect(&format!("{check} --set db.env=SYNC=no"), 1);
+    folder.expect(&check, 0);
+}
+
+#[test]
 fn a_batch_and_its_merge_fail_only_for_what_the_baseline_lacks() {
     needs_programs!();
     let (folder, files) = (Folder::new(), "--junit junit.xml --sarif out/x.sarif");
@@ -143,7 +161,7 @@ fn a_batch_and_its_merge_fail_only_for_what_the_baseline_lacks() {
     folder.expect(&format!("merge a {files}"), 0);
     assert_eq!((folder.cases("failure").len(), folder.cases("skipped").len()), (0, 2));
     assert!(first()["level"] == "warning" && first()["partialFingerprints"] == new["partialFingerprints"]);
-    assert!(fuzz("--baseline x.toml", 2).contains("isn't a file that `fuzz --adopt` wrote"));
+    assert!(fuzz("--baseline x.toml", 2).contains("`x.toml` isn't a baseline"));
 }
 
 #[test]

@@ -142,7 +142,7 @@ fn a_race_in_python_is_told_in_order_and_its_lines_are_in_each_form() {
 
 #[test]
 #[ignore = "slow: it surveys an application"]
-fn a_burst_is_told_once_and_the_action_annotates_a_file_with_any_name() {
+fn a_burst_is_told_once_and_github_is_told_of_a_file_with_any_name() {
     needs_programs!();
     let name = "zähler, 100% 数😀.py";
     let Some(project) =
@@ -151,7 +151,7 @@ fn a_burst_is_told_once_and_the_action_annotates_a_file_with_any_name() {
         return;
     };
     project.build(&format!("mv visits.py '{name}'"));
-    let (finding, text) = project.finding("POST /visits:burst", "--sarif a.sarif");
+    let (finding, text) = project.finding("POST /visits:burst", "");
     let story = [
         "1. Race between 24 requests to POST /visits: value is ",
         "users send 24 requests such as POST /visits",
@@ -160,13 +160,10 @@ fn a_burst_is_told_once_and_the_action_annotates_a_file_with_any_name() {
     ];
     assert_tells(&text, &story);
     assert_eq!(finding["story"]["steps"].as_array().unwrap().len(), 5, "{text}");
-    if Command::new("jq").arg("--version").output().is_err() {
-        return crate::skip::skip(format_args!("there is no jq"));
-    }
-    let steps = concat!(env!("CARGO_MANIFEST_DIR"), "/../.github/actions/hogwash/steps");
-    let (_, text) =
-        project.shell(&format!("eval \"$(sed -n '/^annotate()/,/^}}/p' '{steps}')\"; annotate a.sarif"));
-    assert!(text.starts_with("::error file=app/zähler%2C 100%25 数😀.py,line=10,"), "{text}");
+    let (_, text) = project.shell(
+        "unset GITHUB_STEP_SUMMARY; export GITHUB_ACTIONS=true; hogwash survive --jobs=1 --only 'POST /visits:burst'",
+    );
+    assert!(text.contains("::error file=app/zähler%2C 100%25 数😀.py,line=10,"), "{text}");
 }
 
 #[test]

@@ -140,6 +140,12 @@ fn github_is_told_of_a_known_failure_that_is_mended() {
     command.arg("--store").arg(store.path()).args(["fuzz", "--seeds", "1"]).arg(file);
     let output = command.env("GITHUB_ACTIONS", "true").env("GITHUB_STEP_SUMMARY", &summary).output().unwrap();
     let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-    assert!(printed.contains("::error title=mended::no seed violated processes"), "{printed}");
+    assert!(
+        printed
+            .lines()
+            .any(|line| line.starts_with("::error file=")
+                && line.contains(",title=no seed violated processes")),
+        "{printed}"
+    );
     assert!(std::fs::read_to_string(summary).unwrap().contains("no seed violated processes"));
 }

@@ -123,6 +123,13 @@ fn families(class: FaultClass, load: Load, is_kubernetes: bool) -> &'static [Fam
     }
 }
 
+/// Reads a value of `--faults`. Results call a survey by its family, so that name stands for its class too.
+pub(super) fn class(word: &str) -> Result<FaultClass, String> {
+    let has =
+        |class: &FaultClass| families(*class, Load::Requests, true).iter().any(|one| one.name() == word);
+    FaultClass::ALL.into_iter().find(has).map_or_else(|| word.parse(), Ok)
+}
+
 impl Strategy {
     /// Its name in results.
     pub(super) fn name(&self) -> String {
@@ -183,5 +190,16 @@ mod tests {
         assert_eq!(names(Load::Requests, &[Partitions, Config]), ["survey of cut-links", "survey of config"]);
         assert_eq!(names(Load::Messages, &[Poison]), ["poison"]);
         assert!(names(Load::Own, &[Poison, Config]).is_empty());
+    }
+
+    #[test]
+    fn the_name_of_each_survey_chooses_its_faults() {
+        for (load, wanted) in
+            FaultClass::ALL.into_iter().flat_map(|one| [(Load::Requests, one), (Load::Clients, one)])
+        {
+            for name in names(load, &[wanted]).iter().filter_map(|name| name.strip_prefix("survey of ")) {
+                assert_eq!(class(name), Ok(wanted));
+            }
+        }
     }
 }
