@@ -3,7 +3,6 @@
 use crate::junit::Suite;
 use invariants::outcomes::Severity;
 use sim::history::Digest;
-use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 /// The [help](Report::help) for findings whose evidence has such a command.
@@ -89,8 +88,13 @@ pub(crate) struct Report {
 impl Report {
     /// With that of a `later` strategy, which may show the same findings by other runs.
     pub(crate) fn joined(mut self, later: Self) -> Self {
-        let known = BTreeSet::from_iter(self.findings.iter().map(Finding::fingerprint));
-        self.findings.extend(later.findings.into_iter().filter(|one| !known.contains(&one.fingerprint())));
+        for finding in later.findings {
+            match self.findings.iter_mut().find(|own| own.fingerprint() == finding.fingerprint()) {
+                // Its later runs may break further laws, which the baseline lacks.
+                Some(own) => own.fails |= finding.fails,
+                None => self.findings.push(finding),
+            }
+        }
         self.notes.extend(later.notes);
         self.incompleteness = self.incompleteness.or(later.incompleteness);
         self.caveats.extend(later.caveats);
@@ -143,4 +147,23 @@ pub(crate) fn repository() -> Option<PathBuf> {
 pub(crate) fn in_repository(path: &Path) -> Option<String> {
     let path = path.canonicalize().or_else(|_| std::path::absolute(path)).ok()?;
     Some(path.strip_prefix(repository()?).ok()?.to_string_lossy().replace('\\', "/"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_finding_of_two_strategies_is_listed_once_and_fails_if_it_does_in_either() {
+        let report = |findings: &[(&str, bool)]| {
+            let finding = |&(key, fails): &(&str, bool)| Finding {
+                fails,
+                ..Finding::new("shop", Rule::new("law", ""), key.to_owned(), String::new(), Place::default())
+            };
+            Report { findings: findings.iter().map(finding).collect(), ..Report::default() }
+        };
+        let all = report(&[("lost", false)]).joined(report(&[("lost", true), ("stale", false)]));
+        let all = Vec::from_iter(all.findings.iter().map(|one| (one.key.as_str(), one.fails)));
+        assert_eq!(all, [("lost", true), ("stale", false)]);
+    }
 }

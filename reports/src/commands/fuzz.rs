@@ -108,6 +108,7 @@ fn run(
         flags: &arguments.campaign,
         started: &started,
         left,
+        is_capped: arguments.set.iter().any(|(name, _)| name == scenarios::scope::SWEEP_RUNS),
         all_marks: arguments.require_coverage,
         sweeps: &sweeps,
     };
@@ -247,6 +248,8 @@ pub(super) struct Finish<'a> {
     pub(super) started: &'a Started,
     /// Number of runs left out.
     pub(super) left: u64,
+    /// Whether it is a sweep that was to make only some of its runs.
+    pub(super) is_capped: bool,
     /// Whether every coverage mark must be reached.
     pub(super) all_marks: bool,
     /// What it covered, if the batch is a sweep.
@@ -285,7 +288,8 @@ pub(super) fn finish(program: &Program, summary: &Summary, how: &Finish<'_>) -> 
     };
     results.untried.retain(|run| !summary.unwritten.iter().any(|(ran, _)| ran == run));
     report.add_untried(&results.untried);
-    let errors = outputs::write(program, how.flags, report.report(how.left, how.sweeps));
+    let owed = if how.is_capped { 0 } else { how.left };
+    let errors = outputs::write(program, how.flags, report.report(owed, how.sweeps));
     // That takes another run, so the files come first. The sources are at hand only where the batch has run.
     if how.name.is_some() && !summary.interrupted {
         crate::compose::add_lines_of_flows(program, &summary.failures, &mut report.failures);

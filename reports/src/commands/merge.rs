@@ -58,6 +58,7 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
         flags,
         started: &started,
         left: merged.missing,
+        is_capped: false,
         all_marks: arguments.require_coverage,
         sweeps: &sweeps,
     };

@@ -95,8 +95,8 @@ pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> 
     let exit = match reviewed.trouble {
         _ if interrupt::has_come() => Exit::Interrupted,
         Some(exit) => exit,
-        None if answers.iter().any(|answer| answer.made == 0 && answer.runs > 0) => Exit::NothingRan,
         None if reviewed.fails(&flags.known) => Exit::Violation,
+        None if answers.iter().any(|answer| answer.made < answer.runs) => Exit::NothingRan,
         None if flags.strict && (reviewed.is_cut_short() || answers.iter().any(is_open)) => Exit::Undecided,
         None => Exit::Success,
     };

@@ -165,6 +165,16 @@ fn a_batch_and_its_merge_fail_only_for_what_the_baseline_lacks() {
 }
 
 #[test]
+fn a_sweep_of_a_fixed_size_is_complete_and_has_no_finds_of_other_faults() {
+    needs_programs!();
+    let (folder, sweep) = (Folder::new(), "fuzz calm.toml --sweep --jobs 1 --set db.env=SYNC=no");
+    std::fs::write(folder.0.path().join("calm.toml"), SCENARIO.split("[[fault]]").next().unwrap()).unwrap();
+    folder.expect(&format!("{sweep} --set faults=power --fail-fast"), 1);
+    folder.expect(&format!("{sweep} --set faults=crashes --set sweep-runs=3 --sarif out/x.sarif"), 0);
+    assert_eq!(folder.sarif()["invocations"][0]["executionSuccessful"], true);
+}
+
+#[test]
 fn a_sweep_that_a_known_failure_keeps_from_trying_anything_does_not_pass() {
     needs_programs!();
     let (folder, sweep) = (Folder::new(), "fuzz x.toml --sweep --jobs 1 --set db.env=SYNC=no");

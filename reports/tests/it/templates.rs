@@ -233,6 +233,21 @@ fn the_gitlab_job_builds_each_commit_of_hogwash_once() {
 
 #[test]
 #[cfg(target_os = "linux")]
+fn the_action_tests_a_suite_and_offers_its_findings() {
+    needs_programs!();
+    let program = env!("CARGO_BIN_EXE_hogwash");
+    let text = in_job(&format!(
+        r#"hogwash() {{ [ $1 = doctor ] || '{program}' "$@" 2>&1; }}; export -f hogwash
+        export GITHUB_ACTIONS=true HOGWASH_SHRINK_FOR=0s COMMAND=test ARGUMENTS='--jobs 1 -- false' CODE_SCANNING=true
+        "$STEPS" run || echo "exit code $?"; cat ../summary ../output"#
+    ));
+    for part in ["::error file=", "exit code 1\n", "### hogwash: 20 runs: 20 failed", "\nsarif="] {
+        assert!(text.contains(part), "no `{part}` in: {text}");
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
 fn the_action_fetches_the_base_that_a_shallow_checkout_lacks() {
     if Command::new("git").arg("--version").output().is_err() {
         return crate::skip::skip(format_args!("there is no git"));

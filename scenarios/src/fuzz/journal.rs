@@ -256,6 +256,10 @@ pub(super) fn header(batch: &Batch, stack: &dyn Stack) -> Header {
     for (name, plan) in &batch.regressions {
         hasher.update(identity::without_place(&format!("{name}{}", plan_file::write(plan))).as_bytes());
     }
+    // No plan shows which faults a sweep may add.
+    for (_, classes) in batch.overrides.iter().filter(|(name, _)| name == crate::scope::FAULTS) {
+        hasher.update(classes.as_bytes());
+    }
     let Batch { base, seeds, shard, twice, .. } = batch;
     hasher.update(format!("{base} {seeds} {} {twice}", shard.of).as_bytes());
     hasher.update(&serde_json::to_vec(&Provenance::here()).expect("it has only texts"));

@@ -18,6 +18,11 @@ pub(super) fn missed(answer: &Answer) -> impl Iterator<Item = &ClaimAnswer> {
     own.filter(|claim| claim.correlated.verdict == ClaimVerdict::Missed)
 }
 
+/// Whether a run has no outcome although all were made, as when a task spins.
+fn has_unended(answer: &Answer) -> bool {
+    answer.made == answer.runs && !answer.failed.is_empty()
+}
+
 /// The review, and the entrance if it has any.
 fn subject(answer: &Answer) -> String {
     crate::baseline::subject(&answer.review, answer.way.first().map(|entrance| entrance.roles[0].as_str()))
@@ -44,9 +49,9 @@ impl Reviewed {
         all.collect()
     }
 
-    /// Whether it misses such a claim, or a run has no outcome, as when a task spins.
+    /// Whether it misses such a claim, or has a run that didn't end.
     pub(super) fn fails(&self, known: &Baseline) -> bool {
-        !self.failing(known).is_empty() || self.answers.iter().any(|answer| !answer.failed.is_empty())
+        !self.failing(known).is_empty() || self.answers.iter().any(has_unended)
     }
 
     /// Whether runs or entrances were left out.
@@ -74,7 +79,7 @@ impl Reviewed {
             }
             let mut suite =
                 Suite::of(&subject, answer.claims.iter().map(|claim| case(answer, claim, fails(claim))));
-            if !answer.failed.is_empty() {
+            if has_unended(answer) {
                 let (headline, text) = ("A run has no outcome".to_owned(), answer.failed.join("\n"));
                 suite.add(&Case::new(
                     &subject,

@@ -123,6 +123,7 @@ impl Strategy {
 }
 
 #[test]
+#[ignore = "slow: it makes many runs"]
 fn seeds_take_each_flag() {
     needs_programs!();
     Strategy::new("fuzz x.toml --seeds 2 FLAGS").takes_each_flag();
@@ -150,7 +151,6 @@ fn a_survey_takes_each_flag() {
 }
 
 #[test]
-#[ignore = "slow: it makes many runs"]
 fn a_review_takes_each_flag() {
     Strategy::new("review r.toml FLAGS").takes_each_flag();
 }
