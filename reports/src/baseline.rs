@@ -19,8 +19,8 @@ pub(crate) struct Acceptance {
     /// The fingerprints of violations, or the name of a test, a cause or a claim.
     #[serde(rename = "accept")]
     pub(crate) names: Vec<String>,
-    /// The system, scenario, test program or review that has it.
-    #[serde(rename = "in")]
+    /// The system, scenario, test program or review that has it. Empty for any.
+    #[serde(rename = "in", default)]
     pub(crate) subject: String,
     /// For those who review the file.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -125,7 +125,10 @@ impl Baseline {
 
     /// The accepted names of `subject`.
     pub(crate) fn names<'a>(&'a self, subject: &'a str) -> impl Iterator<Item = &'a String> {
-        self.accepted.iter().filter(move |one| one.subject == subject).flat_map(|one| &one.names)
+        self.accepted
+            .iter()
+            .filter(move |one| one.subject == subject || one.subject.is_empty())
+            .flat_map(|one| &one.names)
     }
 
     /// Whether it has all names of `wanted`. A failure without any is never known.
@@ -142,14 +145,14 @@ mod tests {
     #[test]
     fn a_failure_is_known_only_with_all_its_names_and_in_its_own_subject() {
         let baseline = Baseline::parse(
-            r#"{"type": "run-finished"} {"accept": ["stale"], "in": "a"} {"type": "fuzz-finished", "distinct": [
+            r#"{"type": "run-finished"} {"accept": ["stale"], "in": "a"} {"accept": ["slow"]} {"type": "fuzz-finished", "distinct": [
                 {"scenario": "a", "fingerprint": "lost"}, {"scenario": "a", "fingerprint": "late", "expected": true}]}"#,
         )
         .unwrap();
         let has = |subject: &str, names: &[&str]| {
             baseline.has(&Acceptance::new(subject, names.iter().map(|name| (*name).to_owned())))
         };
-        assert!(has("a", &["lost", "stale"]));
+        assert!(has("a", &["lost", "stale"]) && has("b", &["slow"]));
         assert!(
             !has("a", &["lost", "twice"]) && !has("a", &["late"]) && !has("b", &["lost"]) && !has("a", &[])
         );
@@ -157,7 +160,7 @@ mod tests {
 
     #[test]
     fn a_file_of_another_kind_or_with_a_misspelt_line_is_refused() {
-        for text in ["no", r#"{"type": "host"}"#, r#"{"acept": ["a"], "in": "b"}"#, r#"{"accept": ["a"]}"#] {
+        for text in ["no", r#"{"type": "host"}"#, r#"{"acept": ["a"], "in": "b"}"#, r#"{"in": "a"}"#] {
             assert!(Baseline::parse(text).is_err(), "{text}");
         }
     }

@@ -49,7 +49,7 @@ Exit codes: 0 all held, or failed as expected · 1 violation · 2 usage or scena
 
 /// What to do.
 #[derive(Debug, Subcommand)]
-#[cfg_attr(not(any(live, hogwash_lean)), expect(clippy::large_enum_variant, reason = "there is only one"))]
+#[cfg_attr(not(live), expect(clippy::large_enum_variant, reason = "there is only one"))]
 pub enum Verb {
     /// The commands that need the importers.
     #[cfg(not(live))]

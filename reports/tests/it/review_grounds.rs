@@ -194,6 +194,29 @@ fn a_shared_headless_service_hides_no_workload_and_no_proxy_names_none() {
 }
 
 #[test]
+fn shards_share_the_runs_of_all_entrances_and_a_missed_claim_can_end_the_review() {
+    let folder = Folder::of_two_entrances();
+    let inputs = format!("{ZONES}[[claim]]\nname = 'ours'\navailability = '99.99999 %'\nkept-in = '99.99 %'");
+    let [text, _] = folder.review(&inputs, "--fail-fast --store fast", 1);
+    assert_eq!(text.matches("Accept with: ").count(), 1, "{text}");
+    for part in 1..=2 {
+        folder.review(&inputs, &format!("--shard {part}/2 --store {part}"), 0);
+    }
+    let mut merge = Command::new(env!("CARGO_BIN_EXE_hogwash"));
+    let merged = merge
+        .args(["merge", "1", "2"])
+        .current_dir(&folder.0)
+        .env("HOGWASH_ENGINE", "none")
+        .output()
+        .unwrap();
+    let [text, errors] = [merged.stdout, merged.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    assert_eq!((merged.status.code(), text.matches("Accept with: ").count()), (Some(1), 2), "{text}{errors}");
+    let first = errors.split_once("trying events …\n").unwrap().1.lines().next().unwrap();
+    let (runs, done) = first.split_once(" runs, ").unwrap();
+    assert_eq!(done, format!("{runs} of them done before"));
+}
+
+#[test]
 fn a_guess_that_matters_gets_both_figures_and_no_tick() {
     let folder = Folder::of_two_entrances();
     let of_db = POISON.replace("each = 1", "each = 20\nof = 'db'");

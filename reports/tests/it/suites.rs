@@ -284,6 +284,9 @@ fn go_test_keeps_its_events_and_coverage() {
     assert!(has("TestRace", "fail") && has("TestGroup/fine", "pass") && !has("TestRace", "pass"), "{text}");
     project.expect("cat ../cover.out", 0, &["shop/pool/pool.go:18."]);
     assert_eq!(project.expect("ls pool", 0, &[]), "pool.go\npool_test.go\n");
+    let with = |flag: &str| line.replace(" --\"", &format!(" {flag} $PWD/../known.jsonl --\""));
+    project.expect(&with("--adopt"), 0, &["KNOWN TestRace"]);
+    assert!(!project.expect(&with("--baseline"), 0, &["KNOWN TestRace"]).contains(r#""Action":"fail""#));
 }
 
 #[test]

@@ -113,7 +113,10 @@ fn of_go(results: &Results<'_>, output: &[String], is_verbose: bool) -> Vec<Stri
         let has_failed = |name: &str| {
             results.failures().any(|row| row.name == name || Runner::Go.is_below(row.name, name))
         };
-        match end.filter(|(name, _)| is_verbose && has_failed(name)) {
+        // A test that only fails in known ways mustn't fail the package.
+        let is_known = |name: &str| line.trim_start().starts_with("--- FAIL") && !has_failed(name);
+        match end.filter(|(name, _)| is_verbose && (has_failed(name) || is_known(name))) {
+            Some((name, time)) if is_known(name) => lines.push(format!("--- SKIP: {name} {time}")),
             Some((name, time)) => {
                 lines.push(format!("=== NAME  {name}"));
                 lines.extend(left.extract_if(.., |row| row.name == name).flat_map(|row| told(results, row)));
