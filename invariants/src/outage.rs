@@ -8,6 +8,7 @@ use crate::ids::IdSet;
 use crate::table::Table;
 use crate::tolerances::{CALM_NS, RETURN_OUTAGE_NS, UNANSWERED_NS};
 use serde::{Deserialize, Serialize};
+use sim::description::{Basis, Replicas, System, Work};
 use sim::duration_text::readable;
 use sim::history::{Event, Fact, FailureKind, Id, NodeIndex, Then};
 use sim::plan::Plan;
@@ -17,6 +18,22 @@ use std::fmt;
 
 /// Below this share of failed requests, other replicas serve the rest.
 pub const SHARE_OF_REPLICA: f64 = 0.75;
+
+/// Whether `fact` tells a client that its write, message, transaction or lock has taken effect.
+pub fn confirms_write(fact: &Fact) -> bool {
+    matches!(fact, Fact::Written { .. } | Fact::Confirm { .. } | Fact::Commit { .. } | Fact::Acquire { .. })
+}
+
+/// Whether it is a guess how many of the replicas `set` may fail. A majority follows only from the row of a product that needs
+/// one, or from the copies that the clients of a broker ask for.
+pub fn is_may_fail_guessed(system: &System, set: &Replicas) -> bool {
+    let product = system.role(&set.roles[0]).and_then(|role| role.product);
+    let is_known =
+        product.is_some_and(|it| it.value.needs_majority) || system.workload.work == Work::Messages;
+    let is_of_majority =
+        set.may_fail.basis == Basis::Known && set.basis == Basis::Declared && set.is_needed();
+    set.may_fail.is_guessed() || is_of_majority && !is_known
+}
 
 /// The node that the client of request `id` stays with during faults. Such a client is no user, so its failures are no outage.
 pub fn stays_with(id: Id) -> Option<NodeIndex> {

@@ -1,5 +1,9 @@
 //! Compose files as the scenarios of `run` and `fuzz`.
 
+mod observed;
+
+pub(crate) use observed::{Observed, peers};
+
 use crate::batch::selection::has_scenarios;
 use crate::cli::ComposeArgs;
 use crate::entry::Entry;
@@ -10,7 +14,6 @@ use import::change::Checkout;
 use import::{Images, Project, ProjectFile, Selection};
 use scenarios::ScenarioError;
 use scenarios::scenario::Scenario;
-use sim::description::map::Life;
 use sim::plan::Plan;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -83,13 +86,20 @@ pub(crate) fn scenario(
         );
     }
     if faults == Faults::None {
-        return parsed(
-            program,
-            &built(program, &entry, &Selection { follows_messages: true, ..selection })?,
-            faults,
-        );
+        let project = observed::built(program, &entry, &Selection { follows_messages: true, ..selection })?;
+        return observed::parsed(program, &project, None);
     }
-    mapped(program, &entry, faults, overrides)
+    let Observed { project, map } = &*Observed::of(program, &entry, overrides)?;
+    let mut scenario = observed::parsed(program, project, Some(&project.faults()))?;
+    map.put(&mut scenario.settings);
+    if faults == Faults::OfOneStyle {
+        let own = observed::parsed(program, project, None)?.faults.len();
+        let names = Vec::from_iter(scenario.faults.iter().skip(own).map(|fault| fault.name.as_str()));
+        scenario.settings.insert(scenarios::fuzz::sweep::PLAIN_FAULTS.to_owned(), names.join(" "));
+    } else {
+        scenario.settings.entry("workload.draw".to_owned()).or_insert_with(|| "true".to_owned());
+    }
+    Ok(scenario)
 }
 
 /// Reads the system at `path` as the other commands would, and returns its notes. Only `--build` builds it.
@@ -111,7 +121,51 @@ pub(crate) fn check(program: &Program, path: &Path, flags: &ComposeArgs) -> Resu
 /// The scenario of the cluster in the compose file of `entry`, without faults.
 pub(crate) fn of_entry(program: &Program, entry: &Entry) -> Result<Scenario> {
     let selection = Selection { tests_cluster: true, ..entry.selection(program) };
-    parsed(program, &built(program, entry, &selection)?, Faults::None)
+    let project = observed::built(program, entry, &selection)?;
+    match project.orders(&[]).is_some() || project.needs_start() {
+        true => observed::parsed(program, &Observed::of(program, entry, &[])?.project, None),
+        false => observed::parsed(program, &project, None),
+    }
+}
+
+/// Whether the compose file of `entry` is a cluster without an application, by its files or else by a start.
+pub(crate) fn is_cluster_alone(program: &Program, entry: &Entry) -> Result<bool> {
+    let Ok(project) = entry.unbuilt_project(program) else { return Ok(false) };
+    Ok(project.is_cluster_alone() || is_observed_cluster(program, entry, &[])?)
+}
+
+/// Whether a start with these `overrides` shows that `entry` is a cluster. Fails for one in which no write can be checked.
+pub(crate) fn is_observed_cluster(
+    program: &Program,
+    entry: &Entry,
+    overrides: &[(String, String)],
+) -> Result<bool> {
+    let selection = Selection { tests_cluster: true, follows_messages: true, ..entry.selection(program) };
+    Ok(may_be_cluster(program, entry, overrides)
+        && peers(program, &observed::built(program, entry, &selection)?, overrides)?.is_some())
+}
+
+/// The project of `entry`, and the cluster that a start without load shows in it.
+pub(crate) fn cluster(program: &Program, entry: &Entry) -> Result<(Project, Option<import::Peers>)> {
+    let selection = Selection { tests_cluster: true, follows_messages: true, ..entry.selection(program) };
+    let project = observed::built(program, entry, &selection)?;
+    let peers = observed::scouted(program, &project, &[])?.map(|scouted| scouted.peers.clone());
+    Ok((project, peers))
+}
+
+/// Whether only a start can say that the compose file of `entry` is a cluster.
+fn may_be_cluster(program: &Program, entry: &Entry, overrides: &[(String, String)]) -> bool {
+    if import::is_kubernetes(&entry.system) {
+        return false;
+    }
+    let selection = Selection { tests_cluster: true, follows_messages: true, ..entry.selection(program) };
+    let images = Images { sources: &program.images, may_build: false };
+    // Copying an image takes long, so the files are asked first.
+    let project = match Project::read(&entry.system, &selection) {
+        Ok(project) if !project.lacks_services() => Ok(project),
+        _ => Project::read_with(&entry.system, &selection, Some(images)),
+    };
+    project.is_ok_and(|project| project.orders(overrides).is_some())
 }
 
 /// Adds the lines of code that the messages of each of the `failures` pass, above its cure. `found` has the same failures.
@@ -142,71 +196,4 @@ pub(crate) fn add_lines_of_flows(
         let last = failure.story.len() - 1;
         failure.story.splice(last..last, own.map(|line| sim::text::harmless(&format!("code: {line}"))));
     }
-}
-
-/// The scenario of `entry` with `faults`, and with the map of a start that has these `overrides`.
-fn mapped(
-    program: &Program,
-    entry: &Entry,
-    faults: Faults,
-    overrides: &[(String, String)],
-) -> Result<Scenario> {
-    let mut selection = Selection { tests_cluster: true, follows_messages: true, ..entry.selection(program) };
-    let (project, mut map) = loop {
-        let project = built(program, entry, &selection)?;
-        let mut map = crate::mapping::of(program, &parsed(program, &project, Faults::None)?, overrides)?;
-        let jobs = map.programs.iter().filter(|(_, life)| **life == Life::Job).map(|(role, _)| role.clone());
-        let known = selection.jobs.len();
-        selection.jobs.extend(jobs);
-        if selection.jobs.len() == known {
-            map.programs.extend(selection.jobs.into_iter().map(|role| (role, Life::Job)));
-            break (project, map);
-        }
-        // Clients and faults have taken the new jobs for servers.
-    };
-    map.is_aimed = project.is_aimed(overrides);
-    let mut scenario = parsed(program, &project, faults)?;
-    map.put(&mut scenario.settings);
-    Ok(scenario)
-}
-
-/// The project of `entry`, with its builds. Its notes are said once, before any job is known.
-fn built(program: &Program, entry: &Entry, selection: &Selection) -> Result<Project> {
-    let say = |text: &str| {
-        if !program.common.quiet && selection.jobs.is_empty() {
-            eprintln!("{text}");
-        }
-    };
-    let images = Images { sources: &program.images, may_build: entry.flags.may_build() };
-    let mut project = Project::read_with(&entry.system, selection, Some(images))?;
-    project.notes.iter().for_each(|note| say(&format!("note: {note}")));
-    if let Some(missing) = project.missing() {
-        bail!(missing);
-    }
-    let unbuilt = project.build(&program.common.store, entry.flags.build, &say)?;
-    project.lacking_builds(&unbuilt).iter().for_each(|note| say(&format!("note: {note}")));
-    Ok(project)
-}
-
-fn parsed(program: &Program, project: &Project, faults: Faults) -> Result<Scenario> {
-    let origin = project.scenario_path();
-    let text = project.scenario(origin.parent().unwrap_or(Path::new("")));
-    let parse =
-        |text: &str| Scenario::parse(text.as_bytes(), &origin.display().to_string(), program.stack.as_ref());
-    let mut scenario =
-        parse(&if faults == Faults::None { text.clone() } else { text.clone() + &project.faults() })?;
-    project.fill_secrets(&mut scenario.secrets);
-    match faults {
-        Faults::None => {}
-        Faults::All => {
-            _ = scenario.settings.entry("workload.draw".to_owned()).or_insert_with(|| "true".to_owned())
-        }
-        Faults::OfOneStyle => {
-            let names =
-                scenario.faults.iter().skip(parse(&text)?.faults.len()).map(|fault| fault.name.as_str());
-            let names = Vec::from_iter(names).join(" ");
-            scenario.settings.insert(scenarios::fuzz::sweep::PLAIN_FAULTS.to_owned(), names);
-        }
-    }
-    Ok(scenario)
 }

@@ -25,7 +25,7 @@ impl Entry {
             return Ok(Self { system: path.to_owned(), flags: flags.clone(), file: None });
         }
         let Located { system, file, notes } = import::locate(path, program.stack.as_ref())?;
-        notes.iter().filter(|_| !program.common.quiet).for_each(|note| eprintln!("note: {}", harmless(note)));
+        notes.iter().for_each(|note| program.say_once(&format!("note: {}", harmless(note))));
         let flags = file.as_ref().map_or_else(|| flags.clone(), |file| completed(flags.clone(), file));
         Ok(Self { system, flags, file })
     }

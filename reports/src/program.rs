@@ -27,6 +27,17 @@ impl Program {
         self.common.message_format == MessageFormat::Json
     }
 
+    /// Says `line`, unless the command has said it already, as when `test` reads a system for each strategy.
+    #[cfg(not(any(live, hogwash_lean)))]
+    pub(crate) fn say_once(&self, line: &str) {
+        static SAID: std::sync::Mutex<Vec<String>> = std::sync::Mutex::new(Vec::new());
+        let mut said = SAID.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        if !self.common.quiet && !said.iter().any(|old| old == line) {
+            eprintln!("{line}");
+            said.push(line.to_owned());
+        }
+    }
+
     /// The command that runs this program, for lines to copy.
     pub(crate) fn call(&self) -> String {
         Self::bare_call() + if self.common.host_version { " --host-version" } else { "" }

@@ -17,6 +17,7 @@ mod work;
 
 pub use crate::campaign::Shard;
 pub use causes::Failure;
+pub use happened::Tried;
 pub use logged::{Exercised, Occurred, RareLine};
 pub use merge::{MergeError, Merged, Results, merge, outcomes};
 pub use tally::{Distinct, Summary};

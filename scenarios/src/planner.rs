@@ -2,6 +2,7 @@
 
 mod change;
 mod deal;
+mod narrow;
 mod pipeline;
 mod prey;
 pub mod rolling;
@@ -87,17 +88,11 @@ pub(crate) fn plain(
     let system = System::new(&settings, &nodes);
     make_portable(&mut settings, &system, stack);
     let prey = Prey::of(&nodes, &system);
-    let from = Draw {
-        stack,
-        nodes: &nodes,
-        settings: &settings,
-        prey: &prey,
-        duration_ns: scenario.duration_ns,
-        seed,
-    };
     let scope = Scope::of(overrides)?;
-    let faults = scenario.faults.iter().flat_map(|fault| draw(fault, &from));
-    let faults = faults.filter(|fault| scope.allows(fault.inject.word())).collect();
+    let faults = narrow::faults(&scenario.faults, &scope, seed);
+    let duration_ns = narrow::duration_ns(&faults, &scope, scenario.duration_ns);
+    let from = Draw { stack, nodes: &nodes, settings: &settings, prey: &prey, duration_ns, seed };
+    let faults = faults.iter().flat_map(|fault| draw(fault, &from)).collect();
     for fault in &scenario.faults {
         if let Harm::Change(change) = &fault.harm {
             change::add_settings(&fault.name, change, &mut settings);
@@ -109,7 +104,7 @@ pub(crate) fn plain(
         scenario: scenario.name.clone(),
         variant: variant.map(|variant| variant.name.clone()),
         seed,
-        duration_ns: scenario.duration_ns,
+        duration_ns,
         drain_ns: drain_ns(overrides)?.unwrap_or(scenario.drain_ns),
         expect: expect.into_iter().map(|(law, expected)| (law, expected.to_string())).collect(),
         objectives,

@@ -186,7 +186,8 @@ impl Outages {
                 && !self.faults.values().any(|hit| self.is_failover(outage, hit))
             {
                 let names: Vec<&str> = nodes.iter().map(|node| self.names.name(*node)).collect();
-                let why = format!("only {} failed, which the system should do without", names.join(", "));
+                let (names, doubt) = (names.join(", "), self.design.doubt(&nodes));
+                let why = format!("only {names} failed, which the system should do without{doubt}");
                 self.add(at_ns, "down with a redundant part", outage, &why);
             }
         }

@@ -371,7 +371,7 @@ fn finished(
         "nothing-served": summary.nothing_served, "undecided": summary.undecided,
         "without-fault": summary.without_fault, "books": summary.books, "sweeps": how.sweeps,
         "exercised": summary.exercised, "page": sweep_page(program, summary, how),
-        "partitions": summary.partitions, "minorities-asked": summary.minorities_asked,
+        "tried": summary.tried, "partitions": summary.partitions, "minorities-asked": summary.minorities_asked,
         "longest-outage": report.longest.as_ref().map(|(outage, _)| crate::forms::json::outage(*outage)), "sim-ns": summary.sim_ns,
         "wall-ns": summary.wall_ns, "guided": summary.guided,
         "timed-out": summary.timed_out, "not-tried": how.left, "lost": summary.lost, "interrupted": summary.interrupted});

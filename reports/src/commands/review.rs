@@ -65,7 +65,7 @@ struct Reviewed {
 
 pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> {
     let entry = crate::entry::Entry::find(program, &arguments.file, &arguments.compose)?;
-    let reviewed = if servers::is_cluster(program, &entry) {
+    let reviewed = if servers::is_cluster(program, &entry)? {
         servers::review(program, arguments, entry)?
     } else if entry.is_deployed() {
         system::review(program, arguments, entry)?

@@ -22,7 +22,7 @@ use sim::text::harmless;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Instant;
-use strategy::{SEEDS, SWEEP_RUNS, Strategy, Subject};
+use strategy::{SWEEP_RUNS, Strategy, Subject, seeds};
 use verdict::{Ended, Verdict};
 
 /// `test`.
@@ -68,21 +68,30 @@ struct Test<'a> {
     operand: String,
     seed: u64,
     begun: Instant,
+    /// Whether its clients write data of their own.
+    needs_writes: bool,
 }
 
 pub(crate) fn test(program: &Program, arguments: &TestArgs) -> Result<Exit> {
     let seed = arguments.seed_from_commit.as_deref().map(scenarios::fuzz::seed_of_commit);
     let seed = seed.transpose().map_err(anyhow::Error::msg)?.unwrap_or(arguments.seed);
     let compose = ComposeArgs { wants_build: true, ..arguments.compose.clone() };
-    let mut test =
-        Test { program, arguments, compose, operand: arguments.path.clone(), seed, begun: Instant::now() };
+    let mut test = Test {
+        program,
+        arguments,
+        compose,
+        operand: arguments.path.clone(),
+        seed,
+        begun: Instant::now(),
+        needs_writes: false,
+    };
     let subject = test.subject()?;
     // A build may have taken all the time.
     test.begun = Instant::now();
     let wanted = Vec::from_iter(BTreeSet::from_iter(arguments.faults.iter().copied()));
     let strategies = fitted(subject.strategies(&wanted), &arguments.campaign)?;
     test.announce(subject, &strategies);
-    let mut verdict = Verdict { wanted, ..Verdict::default() };
+    let mut verdict = Verdict { wanted, needs_writes: test.needs_writes, ..Verdict::default() };
     for (index, strategy) in strategies.iter().enumerate() {
         let surveys_left =
             strategies[index..].iter().filter(|one| matches!(one, Strategy::Survey(_))).count();
@@ -95,7 +104,7 @@ pub(crate) fn test(program: &Program, arguments: &TestArgs) -> Result<Exit> {
                 }
                 // Each class of faults must get its turn.
                 let share_ns = left_ns.map(|left_ns| left_ns / surveys_left.max(1) as u64);
-                test.run(strategy, share_ns, &mut verdict.injected)?
+                test.run(strategy, share_ns, &mut verdict)?
             }
         };
         verdict.ended.push((strategy.clone(), ended));
@@ -132,7 +141,8 @@ impl Test<'_> {
         if self.arguments.from.is_some() {
             return Ok(Subject::Change);
         }
-        let subject = Subject::of(self.program, &entry)?;
+        let subject = Subject::of(self.program, &entry, &self.arguments.set)?;
+        self.needs_writes = subject.needs_writes(self.program, &entry);
         let is_batch = !matches!(subject, Subject::System(Load::Requests, _));
         // `fuzz` takes a folder that also has scenario files for those.
         if is_batch && entry.is_deployed() && !compose::is_file(&self.operand) {
@@ -178,13 +188,8 @@ impl Test<'_> {
         }
     }
 
-    /// Runs `strategy`, and adds the classes of its faults to `injected`.
-    fn run(
-        &self,
-        strategy: &Strategy,
-        limit_ns: Option<u64>,
-        injected: &mut BTreeSet<FaultClass>,
-    ) -> Result<Ended> {
+    /// Runs `strategy`, and tells `verdict` what it has tried.
+    fn run(&self, strategy: &Strategy, limit_ns: Option<u64>, verdict: &mut Verdict) -> Result<Ended> {
         let (program, arguments) = (self.program, self.arguments);
         match strategy {
             Strategy::Suite => {
@@ -200,21 +205,18 @@ impl Test<'_> {
                 match survive::survive(program, &survey) {
                     Err(error) if error.is::<NoQuestion>() => Ok(Ended::Unfit),
                     exit => {
-                        injected.insert(*class);
+                        verdict.injected.insert(*class);
                         exit.map(Ended::With)
                     }
                 }
             }
             Strategy::Poison => {
-                // Poison that no broker has taken leaves a run undecided.
-                let batch = self.batch(&[FaultClass::Poison], limit_ns);
-                let (exit, _) = fuzz::of_scenarios(program, &FuzzArgs { seeds: SEEDS, ..batch })?;
-                injected.insert(FaultClass::Poison);
-                Ok(Ended::With(exit))
+                let batch = FuzzArgs { seeds: seeds(&[]), ..self.batch(&[FaultClass::Poison], limit_ns) };
+                Ok(ended(fuzz::of_scenarios(program, &batch)?, verdict))
             }
             Strategy::Seeds(classes) => {
-                let seeds = FuzzArgs { seeds: SEEDS, ..self.batch(classes, limit_ns) };
-                Ok(ended(fuzz::of_scenarios(program, &seeds)?, injected))
+                let batch = FuzzArgs { seeds: seeds(classes), ..self.batch(classes, limit_ns) };
+                Ok(ended(fuzz::of_scenarios(program, &batch)?, verdict))
             }
             Strategy::Sweep(classes) => {
                 let mut sweep = FuzzArgs { sweep: true, seeds: 1, ..self.batch(classes, limit_ns) };
@@ -224,7 +226,7 @@ impl Test<'_> {
                     Some(_) => sweep.shrink_for = Some(0),
                     None => sweep.set.insert(0, (scope::SWEEP_RUNS.to_owned(), SWEEP_RUNS.to_string())),
                 }
-                Ok(ended(fuzz::of_scenarios(program, &sweep)?, injected))
+                Ok(ended(fuzz::of_scenarios(program, &sweep)?, verdict))
             }
         }
     }
@@ -256,8 +258,14 @@ impl Test<'_> {
 }
 
 /// How a batch has ended. One that has only lacked the time for a run with a fault takes nothing from the other strategies.
-fn ended((exit, summary): (Exit, Summary), injected: &mut BTreeSet<FaultClass>) -> Ended {
-    injected.extend(exercised::hits(&summary).keys().filter_map(|word| FaultClass::of_fault(word)));
+fn ended((exit, summary): (Exit, Summary), verdict: &mut Verdict) -> Ended {
+    let hit = exercised::hits(&summary).into_keys().filter_map(|word| FaultClass::of_fault(&word));
+    // A cut of links that carry nothing shows nothing.
+    verdict
+        .injected
+        .extend(hit.filter(|class| *class != FaultClass::Partitions || summary.tried.partitions > 0));
+    verdict.injected.extend((summary.tried.poison > 0).then_some(FaultClass::Poison));
+    *verdict.tried.get_or_insert_default() += summary.tried;
     match exit {
         Exit::NothingRan if summary.without_fault == summary.runs && summary.timed_out => Ended::OutOfTime,
         exit => Ended::With(exit),

@@ -2,11 +2,10 @@
 
 use super::analysis::{Analysis, Subject, Topic};
 use invariants::messages::{SCALABLE, first_of};
+use invariants::outage::is_may_fail_guessed;
 use invariants::tolerances::{FAILOVER_NS, FAILOVER_OUTAGE_NS, REPLICA_OUTAGE_NS};
 use serde_json::{Value, json};
-use sim::description::{
-    Answer, Basis, DUTY, Duty, FAILOVER, Failover, KIND, Kind, MAY_FAIL, Replicas, Role, System,
-};
+use sim::description::{Basis, DUTY, Duty, FAILOVER, Failover, KIND, Kind, MAY_FAIL, Replicas, Role, System};
 use sim::duration_text::readable;
 use sim::plan::Plan;
 use sim::stack::CLUSTER;
@@ -27,7 +26,7 @@ pub(crate) fn of(plan: &Plan) -> Analysis {
     // The second copy of a consumer is no part of the declared system.
     for set in system.replicas.iter().filter(|set| first_of(&set.roles[0], scalable) == set.roles[0]) {
         let Some(role) = system.role(&set.roles[0]).filter(|role| !role.is_outside) else { continue };
-        let (roles, text) = (set.roles.join(", "), words(set, role, plan));
+        let (roles, text) = (set.roles.join(", "), words(&system, set, role, plan));
         match parts.iter_mut().find(|(_, known)| *known == text && set.nodes.len() == 1) {
             Some((names, _)) => names.extend([", ", &roles]),
             None => parts.push((roles, text)),
@@ -42,9 +41,9 @@ pub(crate) fn of(plan: &Plan) -> Analysis {
     found
 }
 
-fn words(set: &Replicas, role: &Role, plan: &Plan) -> String {
+fn words(system: &System, set: &Replicas, role: &Role, plan: &Plan) -> String {
     if role.kind.value != Kind::Server {
-        return format!("a {}{}", role.kind.value.word(), guess(&role.kind, KIND));
+        return format!("a {}{}", role.kind.value.word(), guess(role.kind.is_guessed(), KIND));
     }
     let duty = match set.duty.value {
         Duty::Cache => Some("a cache"),
@@ -52,14 +51,14 @@ fn words(set: &Replicas, role: &Role, plan: &Plan) -> String {
         Duty::Coordinator => Some("a store of the managers"),
         _ => None,
     };
-    let mut parts = Vec::from_iter(duty.map(|duty| format!("{duty}{}", guess(&set.duty, DUTY))));
+    let mut parts = Vec::from_iter(duty.map(|duty| format!("{duty}{}", guess(set.duty.is_guessed(), DUTY))));
     let (count, may_fail) = (set.nodes.len(), set.may_fail.value);
     if count > 1 {
         let are_guessed = set.roles.len() > 1 && set.basis == Basis::Guessed;
         let how = if are_guessed { format!(" (a guess: set `{CLUSTER}`)") } else { String::new() };
         parts.push(format!(
             "{count} replicas{how}, of which {may_fail} may fail{}",
-            guess(&set.may_fail, MAY_FAIL)
+            guess(is_may_fail_guessed(system, set), MAY_FAIL)
         ));
     } else if parts.is_empty() {
         parts.push(if may_fail > 0 { "a server that may fail" } else { "a single server" }.to_owned());
@@ -73,7 +72,7 @@ fn words(set: &Replicas, role: &Role, plan: &Plan) -> String {
             Failover::Manager => "with a managed failover",
             _ => "without a failover",
         };
-        parts.push(format!("{how}{}", guess(&set.failover, FAILOVER)));
+        parts.push(format!("{how}{}", guess(set.failover.is_guessed(), FAILOVER)));
     }
     let limit = match plan.objectives.errors_for_ns {
         Some(_) => return parts.join(", "),
@@ -88,8 +87,8 @@ fn words(set: &Replicas, role: &Role, plan: &Plan) -> String {
     format!("{}, so an outage may last {limit}", parts.join(", "))
 }
 
-fn guess<T>(answer: &Answer<T>, key: &str) -> String {
-    if answer.is_guessed() { format!(" (a guess: set `{key}`)") } else { String::new() }
+fn guess(is_guessed: bool, key: &str) -> String {
+    if is_guessed { format!(" (a guess: set `{key}`)") } else { String::new() }
 }
 
 /// Every answer, with its basis.
@@ -100,8 +99,9 @@ pub(crate) fn json(system: &System) -> Value {
         json!({"name": role.name, "kind": role.kind, "product": product, "gives-up-after-ns": role.gives_up_ns})
     };
     let set = |set: &Replicas| {
+        let basis = if is_may_fail_guessed(system, set) { Basis::Guessed } else { set.may_fail.basis };
         json!({"roles": set.roles, "nodes": set.nodes, "basis": set.basis, "duty": set.duty, "failover": set.failover,
-            "may-fail": set.may_fail})
+            "may-fail": {"value": set.may_fail.value, "basis": basis}})
     };
     json!({"workload": system.workload.name, "roles": Value::from_iter(system.roles.iter().map(role)),
         "replicas": Value::from_iter(system.replicas.iter().map(set))})

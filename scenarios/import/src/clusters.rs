@@ -1,14 +1,17 @@
 //! Finds the clusters among the services of a compose file, and chooses their clients and faults.
 
+pub(super) mod faults;
 mod topics;
 
 use crate::model::{Condition, Container};
 use crate::service::Service;
 use crate::write::quoted;
-use crate::{Project, Selection, preparation, select, workload};
+use crate::{Project, Seen, Selection, peers, preparation, select, workload};
 use anyhow::{Result, bail};
+use faults::{Blocks, Members, SECONDS};
+use programs::clients::scout::Port;
 use programs::known_products::{Config, Instance, Kind, Login, Product, Protocol};
-use sim::description::Workload;
+use sim::description::{DUTY, FAILOVER, MAY_FAIL, Workload};
 use sim::stack::{CLUSTER, listed_roles};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -17,8 +20,6 @@ use std::fmt::Write;
 /// The faults of a project without a cluster.
 pub(super) const ANY_FAULTS: &str =
     "\n[[fault]]\ntimes = \"1..2\"\nat = \"8s..18s\"\nfor = \"1s..10s\"\ninject = \"any\"\n";
-/// The seconds of load and faults after a cluster's start.
-const SECONDS: u64 = 30;
 
 /// How long a managed primary stays away. Sentinel notices that after 30 or 60 s by default.
 const FAILOVER_SECONDS: u64 = 80;
@@ -161,6 +162,14 @@ impl Group {
         self.0[0].instance.product
     }
 
+    fn members(&self, is_tested: bool) -> Members {
+        Members {
+            roles: self.roles(),
+            nodes: self.nodes(),
+            has_leader: is_tested && self.product().shows_leader,
+        }
+    }
+
     /// Whether its members replace each other by themselves, unlike a primary and its replicas.
     fn fails_over(&self) -> bool {
         self.nodes() > 1 && self.product().fails_over
@@ -210,9 +219,14 @@ impl Group {
 
 /// The cluster that clients use.
 pub(super) struct Tested {
-    group: Group,
+    group: Members,
     /// The other groups, such as its ZooKeeper.
-    others: Vec<Group>,
+    others: Vec<Members>,
+    /// Its product, if hogwash knows that.
+    product: Option<&'static Product>,
+    /// Whether a start has shown it, and no file.
+    pub(super) is_observed: bool,
+    start_seconds: u64,
     /// Whether a manager replaces its primary, as Sentinel does.
     is_managed: bool,
     /// The keys of `[workload]`.
@@ -232,13 +246,14 @@ pub(super) fn arrange(mut project: Project, arguments: &Selection) -> Result<Pro
     let mut groups = Group::all(&project.services);
     if let Some(pipeline) = crate::pipeline::Pipeline::of(&project, arguments) {
         join_all(&groups, &mut project.services);
-        project.pipeline = Some((
-            pipeline,
-            groups.iter().map(|group| group.product().start_seconds).max().unwrap_or_default(),
-        ));
+        project.pipeline = Some((pipeline, start_seconds(&groups)));
         return Ok(project);
     }
     project.notes.extend(crate::pipeline::note(&project, arguments));
+    if let Some(tested) = observed(&mut project, &arguments.seen)? {
+        project.notes.retain(|note| note != select::ONLY_STORES);
+        return Ok(Project { tested: Some(tested), ..project });
+    }
     let Some(chosen) = choose(&project, &groups, arguments.tests_cluster) else { return Ok(project) };
     let group = groups.remove(chosen);
     check_secrets([&group].into_iter().chain(&groups), &project.services)?;
@@ -262,8 +277,101 @@ pub(super) fn arrange(mut project: Project, arguments: &Selection) -> Result<Pro
     let is_manager =
         |service: &Service| service.instance().is_some_and(|instance| instance.manages_failover());
     let is_managed = group.nodes() > 1 && project.services.iter().any(is_manager);
-    project.tested = Some(Tested { group, others: groups, is_managed, workload });
+    project.tested = Some(Tested {
+        group: group.members(true),
+        others: groups.iter().map(|other| other.members(false)).collect(),
+        product: Some(group.product()),
+        is_observed: false,
+        start_seconds: start_seconds(groups.iter().chain([&group])),
+        is_managed,
+        workload,
+    });
     Ok(project)
+}
+
+fn start_seconds<'a>(groups: impl IntoIterator<Item = &'a Group>) -> u64 {
+    groups.into_iter().map(|group| group.product().start_seconds).max().unwrap_or_default()
+}
+
+/// The cluster that a start has `seen`. Its services get the keys that a scenario would declare for them.
+fn observed(project: &mut Project, seen: &Seen) -> Result<Option<Tested>> {
+    let all = peers::Group::all(project, seen);
+    let Some((first, rest)) = all.split_first() else { return Ok(None) };
+    let services = &project.services;
+    let known =
+        Vec::from_iter(first.members.iter().filter_map(|index| Server::of((*index, &services[*index]))));
+    let known = (!known.is_empty()).then_some(Group(known));
+    let mut groups = Group::all(services);
+    groups.retain(|group| {
+        group.0.iter().all(|one| all.iter().all(|peers| !peers.members.contains(&one.index)))
+    });
+    let doors = first.doors();
+    let workload = match (&known, doors.first().and_then(|port| port.client.as_deref())) {
+        (Some(group), None) => group.workload()?,
+        (_, client) => {
+            let address = |port: &&Port| format!("{}:{}", port.role, port.number);
+            let targets = if doors.is_empty() { first.roles() } else { doors.iter().map(address).collect() };
+            let ([user, password, database], target) = (&seen.login, targets.join(", "));
+            let client = client.unwrap_or(Workload::NONE.name);
+            let texts = [
+                ("client", client),
+                ("target", &target),
+                ("user", user),
+                ("password", password),
+                ("database", database),
+            ];
+            texts
+                .into_iter()
+                .filter(|(_, text)| !text.is_empty())
+                .map(|(key, text)| (key, quoted(text)))
+                .collect()
+        }
+    };
+    let is_managed = rest.iter().any(|other| other.manages(first));
+    let declared = Vec::from_iter(all.iter().enumerate().map(|(index, group)| {
+        let keys = match index {
+            0 if is_managed => vec![(FAILOVER, quoted("manager"))],
+            _ if group.only_follows() => vec![(FAILOVER, quoted("none")), (MAY_FAIL, "0".to_owned())],
+            1.. if group.manages(first) => vec![(DUTY, quoted("manager"))],
+            _ => Vec::new(),
+        };
+        (group.members.clone(), group.roles().swap_remove(0), keys)
+    }));
+    let members = |group: &peers::Group<'_>, has_leader| Members {
+        roles: group.roles().join(", "),
+        nodes: group.nodes(),
+        has_leader,
+    };
+    let tested = Tested {
+        group: members(first, seen.has_leader),
+        others: rest
+            .iter()
+            .map(|group| members(group, false))
+            .chain(groups.iter().map(|group| group.members(false)))
+            .collect(),
+        product: known.as_ref().map(Group::product),
+        is_observed: true,
+        start_seconds: start_seconds(groups.iter().chain(&known)).max(seen.start_seconds),
+        is_managed,
+        workload,
+    };
+    let doors = Vec::from_iter(doors.into_iter().map(|port| (port.role.clone(), port.number)));
+    join_all(&groups, &mut project.services);
+    for (members, name, keys) in declared {
+        declare(&mut project.services, &members, &name, &keys);
+    }
+    await_ports(&mut project.services, &doors);
+    Ok(Some(tested))
+}
+
+/// Lets clients wait for these `ports` of roles, unless a service waits for the role, and may be what makes it listen.
+fn await_ports(services: &mut [Service], ports: &[(String, u16)]) {
+    let awaited =
+        Vec::from_iter(services.iter().flat_map(|one| one.deployment.after.clone()).map(|(name, _)| name));
+    for service in services.iter_mut().filter(|service| !awaited.contains(&service.name)) {
+        let port = ports.iter().find(|(role, _)| *role == service.role()).map(|(_, port)| port.to_string());
+        port.into_iter().for_each(|port| crate::driven::imply(&mut service.deployment.own, "ready", port));
+    }
 }
 
 /// Refuses a member of `groups` that lacks a certificate or a secret, unless another of the `services` may write that.
@@ -324,7 +432,6 @@ fn join_all<'a>(groups: impl IntoIterator<Item = &'a Group>, services: &mut [Ser
 
 /// Gives the `services` of `group` the keys that make them one `cluster`.
 fn join(group: &Group, cluster: &str, services: &mut [Service]) {
-    let names = Vec::from_iter(group.0.iter().map(|server| services[server.index].name.clone()));
     // A member that clients can't use may have no copy of their data.
     let usable = group
         .0
@@ -332,114 +439,96 @@ fn join(group: &Group, cluster: &str, services: &mut [Service]) {
         .filter(|server| server.instance.client().is_ok())
         .map(|server| server.nodes)
         .sum::<u64>();
-    let spare =
-        (1..group.nodes()).contains(&usable).then(|| ("may-fail".to_owned(), ((usable - 1) / 2).to_string()));
-    for server in group.0.iter().filter(|_| group.fails_over()) {
-        let Service { name, deployment, .. } = &mut services[server.index];
+    let spare = (1..group.nodes()).contains(&usable).then(|| (MAY_FAIL, ((usable - 1) / 2).to_string()));
+    if group.fails_over() {
+        declare(
+            services,
+            &Vec::from_iter(group.0.iter().map(|server| server.index)),
+            cluster,
+            spare.as_slice(),
+        );
+    }
+}
+
+/// Makes the `members` among `services` one `cluster` with these further `keys`, unless they have their own.
+fn declare(services: &mut [Service], members: &[usize], cluster: &str, keys: &[(&str, String)]) {
+    let names = Vec::from_iter(members.iter().map(|index| services[*index].name.clone()));
+    for index in members {
+        let Service { name, deployment, .. } = &mut services[*index];
         // Docker doesn't wait for a port, which a member may open only when the others run.
         deployment
             .after
             .retain(|(other, condition)| *condition != Condition::Started || !names.contains(other));
         // Docker's own host names resolve too.
-        let hostname = deployment.hostname.clone().or((server.nodes == 1).then(|| name.clone()));
-        let keys = [(CLUSTER, Some(cluster.to_owned())), ("hostname", hostname)];
-        let keys = keys.into_iter().filter_map(|(key, value)| Some((key.to_owned(), quoted(&value?))));
-        for (key, value) in keys.chain(spare.clone()) {
-            if deployment.own.iter().all(|(own, _)| *own != key) {
-                deployment.own.push((key, value));
-            }
+        let hostname = deployment.hostname.clone().or((deployment.replicas == 1).then(|| name.clone()));
+        let texts = [(CLUSTER, Some(cluster.to_owned())), ("hostname", hostname)];
+        let texts = texts.into_iter().filter_map(|(key, value)| Some((key, quoted(&value?))));
+        for (key, value) in texts.chain(keys.iter().cloned()) {
+            crate::driven::imply(&mut deployment.own, key, value);
         }
     }
 }
 
 impl Tested {
     pub(super) fn has_replicas(&self) -> bool {
-        self.group.nodes() > 1
+        self.group.nodes > 1
+    }
+
+    /// Whether the files say all about this many `nodes` of its product: they fail over, or copy a further one.
+    pub(super) fn explains(&self, nodes: u64) -> bool {
+        self.group.nodes > nodes || self.group.nodes == nodes && self.product.is_some_and(|it| it.fails_over)
     }
 
     /// Whether it is more than a store that an application might have beside it.
     pub(super) fn is_cluster(&self) -> bool {
-        self.has_replicas() || self.group.product().forms_clusters()
-    }
-
-    fn start_seconds(&self) -> u64 {
-        self.others
-            .iter()
-            .chain([&self.group])
-            .map(|group| group.product().start_seconds)
-            .max()
-            .unwrap_or_default()
+        self.has_replicas() || self.product.is_some_and(Product::forms_clusters)
     }
 
     /// The scenario's keys for its length, its disks and its network.
     pub(super) fn timing(&self) -> String {
-        let start = self.start_seconds();
-        let mut text = format!(
-            "duration = \"{}s\"\n",
-            start + SECONDS + if self.is_managed { FAILOVER_SECONDS + 2 * CALM_SECONDS } else { 0 }
-        );
-        let _ = writeln!(
-            text,
-            "# Faults meet a cluster whose first files are on disk.\ndisk.warm = \"{start}s\""
-        );
-        text + self.group.product().scenario_lines
+        let failover = if self.is_managed { FAILOVER_SECONDS + 2 * CALM_SECONDS } else { 0 };
+        faults::timing(self.start_seconds + SECONDS + failover, self.start_seconds)
+            + self.product.map_or("", |product| product.scenario_lines)
     }
 
     /// Its faults. They begin only after a confirmed write, and so never hit a cluster that hasn't formed.
     pub(super) fn faults(&self) -> String {
-        let Self { group, others, .. } = self;
-        let fact = if group.product().kind == Kind::Broker { "confirm" } else { "written" };
-        let after =
-            format!("{{ fact = \"{fact}\", from = \"{}s\", delay = \"2s..16s\" }}", self.start_seconds());
-        let mut text = String::new();
-        let mut fault = |name: &str, how_often: &str, length: &str, inject: String| {
-            let _ = write!(
-                text,
-                "\n[[fault]]\nname = \"{name}\"\n{how_often}\nafter = {after}\nfor = \"{length}\"\ninject.{inject}\n"
-            );
-        };
-        let (roles, nodes) = (group.roles(), group.nodes());
-        let everyone = Vec::from_iter(others.iter().chain([group]).map(Group::roles)).join(", ");
-        fault(
-            "crash",
-            "times = \"1..2\"",
-            "100ms..5s",
-            format!("crash = {{ role = \"{roles}\", count = \"1..{nodes}\" }}"),
-        );
-        fault(
-            "shared-power-loss",
-            "chance = 0.3",
-            "1s..3s",
-            format!("power-loss = {{ role = \"{everyone}\" }}"),
-        );
-        for (index, group) in
-            [group].into_iter().chain(others).enumerate().filter(|(_, group)| group.nodes() > 1)
-        {
-            let has_leader = index == 0 && group.product().shows_leader;
-            let (name, first) = match has_leader {
-                true => ("leader", format!("leader-of = \"{roles}\"")),
-                false => (&*group.0[0].role, format!("role = \"{}\", count = 1", group.roles())),
-            };
+        let Self { group, others, start_seconds: start, .. } = self;
+        let fact = if self.product.is_some_and(|it| it.kind == Kind::Broker) { "confirm" } else { "written" };
+        let after = format!("{{ fact = \"{fact}\", from = \"{start}s\", delay = \"2s..16s\" }}");
+        let mut blocks = Blocks { after, text: String::new() };
+        let Members { roles, nodes, .. } = group;
+        let everyone = Vec::from_iter(others.iter().chain([group]).map(|group| &*group.roles)).join(", ");
+        let crash = format!("crash = {{ role = \"{roles}\", count = \"1..{nodes}\" }}");
+        blocks.add("crash", "times = \"1..2\"", "100ms..5s", &crash);
+        let power_loss = format!("power-loss = {{ role = \"{everyone}\" }}");
+        blocks.add("shared-power-loss", "chance = 0.3", "1s..3s", &power_loss);
+        for group in [group].into_iter().chain(others).filter(|group| group.nodes > 1) {
+            let (name, first) = group.first();
             let cut = format!(
                 "cut = {{ from = {{ {first} }}, to = {{ role = \"{everyone}\" }}, both-ways = true }}"
             );
-            fault(&format!("cut-of-{name}"), "chance = 0.5", "2s..12s", cut);
-            fault(&format!("pause-of-{name}"), "chance = 0.2", "2s..12s", format!("pause = {{ {first} }}"));
-            fault(
-                &format!("power-loss-of-{name}"),
-                "chance = 0.3",
-                "1s..10s",
-                format!("power-loss = {{ {first} }}"),
+            blocks.add(&format!("cut-of-{name}"), "chance = 0.5", "2s..12s", &cut);
+            blocks.add(
+                &format!("pause-of-{name}"),
+                "chance = 0.2",
+                "2s..12s",
+                &format!("pause = {{ {first} }}"),
             );
+            let power_loss = format!("power-loss = {{ {first} }}");
+            blocks.add(&format!("power-loss-of-{name}"), "chance = 0.3", "1s..10s", &power_loss);
+        }
+        if *nodes > 1 {
+            blocks.add_shapes(group, &everyone);
         }
         if self.is_managed {
             // It comes alone, since the limit of an outage is meant for one fault.
-            let at = self.start_seconds() + SECONDS + CALM_SECONDS;
+            let (at, (_, primary)) = (start + SECONDS + CALM_SECONDS, group.first());
             let _ = write!(
-                text,
-                "\n[[fault]]\nname = \"loss-of-primary\"\nat = \"{at}s\"\nfor = \"{FAILOVER_SECONDS}s\"\ninject.crash = {{ leader-of = \"{roles}\" }}\n"
+                blocks.text,
+                "\n[[fault]]\nname = \"loss-of-primary\"\nat = \"{at}s\"\nfor = \"{FAILOVER_SECONDS}s\"\ninject.crash = {{ {primary} }}\n"
             );
         }
-        text
+        blocks.text
     }
 }

@@ -1,17 +1,17 @@
 //! Systems that the team's own program drives: through an adapter, or as an Antithesis harness.
 
+use crate::clusters::faults::{self, Blocks, Members};
 use crate::dockerfile::Recipe;
 use crate::files::read_text;
 use crate::model::{Condition, Container, Keys};
 use crate::repository::is_code;
 use crate::service::Service;
 use crate::write::quoted;
-use crate::{Project, select, workload};
+use crate::{Project, Seen, select, workload};
 use anyhow::{Result, bail};
 use sim::description::{KIND, Workload};
 use sim::fault::EXEMPTIONS;
 use sim::stack::{CLUSTER, listed_roles};
-use std::fmt::Write;
 use std::path::{Path, PathBuf};
 
 pub(super) const TEMPLATES: &str = "/opt/antithesis/test/v1";
@@ -24,16 +24,21 @@ const SETUP_SIGNS: [&[&str]; 2] = [&["antithesis_setup"], &["antithesis", "setup
 const SETUP_CALLS: [&str; 2] = ["SetupComplete(", "setupComplete("];
 /// Two servers may be a primary and a replica that never takes over.
 const CLUSTER_LEAST: u64 = 3;
+/// The least time for the load and the faults of an adapter, after the start.
+const LOAD_SECONDS: u64 = 25;
 
 /// Such a system. Its list has the roles that faults hit.
 pub(super) struct Driven {
-    is_harness: bool,
+    pub(super) is_harness: bool,
     /// Each with the faults that spare it.
     servers: Vec<(String, String)>,
     /// The roles of a harness's drivers that a cut may hit.
     drivers: Vec<String>,
     /// The number of their nodes.
     nodes: u64,
+    /// The cluster behind an adapter, and the seconds after which it has taken a write.
+    cluster: Option<Members>,
+    start_seconds: u64,
 }
 
 /// The value of [`EXEMPT`] for that of one of the [`LABELS`].
@@ -51,7 +56,7 @@ fn given<'a>(keys: &'a Keys, key: &str) -> Option<&'a str> {
 }
 
 /// Gives `keys` this one, unless the team has.
-fn imply(keys: &mut Keys, key: &str, value: String) {
+pub(super) fn imply(keys: &mut Keys, key: &str, value: String) {
     if given(keys, key).is_none() {
         keys.push((key.to_owned(), value));
     }
@@ -90,7 +95,7 @@ pub(super) fn services(
 }
 
 /// Finds out whether `project` is such a system, and completes its keys.
-pub(super) fn arranged(mut project: Project) -> Result<Project> {
+pub(super) fn arranged(mut project: Project, seen: &Seen) -> Result<Project> {
     let client = match given(&project.workload, "client") {
         _ if project.cluster.is_some() => return Ok(project),
         Some(client) => Workload::named(client),
@@ -109,7 +114,21 @@ pub(super) fn arranged(mut project: Project) -> Result<Project> {
             && given(&service.deployment.own, KIND) == Some("client")
             && !exempt(service).contains("network")
     };
+    let is_member = |service: &&&Service| {
+        let target = given(&project.workload, "target").unwrap_or_default();
+        !is_harness
+            && !exempt(service).contains("network")
+            && listed_roles(target).any(|one| workload::role_and_port(one).0 == service.role())
+    };
+    let members = Vec::from_iter(servers.iter().filter(is_member));
+    let cluster = Members {
+        roles: Vec::from_iter(members.iter().map(|service| service.role())).join(", "),
+        nodes: members.iter().map(|service| service.deployment.replicas).sum(),
+        has_leader: seen.has_leader,
+    };
     project.driven = Some(Driven {
+        cluster: (cluster.nodes >= CLUSTER_LEAST).then_some(cluster),
+        start_seconds: seen.start_seconds,
         is_harness,
         drivers: project.services.iter().filter(is_driver).map(Service::role).collect(),
         nodes: servers.iter().map(|service| service.deployment.replicas).sum(),
@@ -126,7 +145,7 @@ fn is_server(service: &Service, all: &[Service]) -> bool {
         && matches!(own(KIND), None | Some("server" | "auto"))
 }
 
-fn is_job(service: &Service, all: &[Service]) -> bool {
+pub(super) fn is_job(service: &Service, all: &[Service]) -> bool {
     let mut awaited = all.iter().flat_map(|other| &other.deployment.after);
     awaited.any(|(name, how)| *how == Condition::Completed && *name == service.name)
 }
@@ -271,18 +290,25 @@ fn shows_harness(service: &Service) -> bool {
 }
 
 impl Driven {
-    /// The scenario's keys for its length, if it is a harness.
+    pub(super) fn is_cluster(&self) -> bool {
+        self.cluster.is_some()
+    }
+
+    /// The scenario's keys for its length, if it is a harness, or a cluster whose start is known.
     pub(super) fn timing(&self) -> Option<String> {
         let text =
             "# The setup may take this long. A run ends earlier, after `drive-for`.\nduration = \"10min\"\n";
-        self.is_harness.then(|| text.to_owned())
+        let duration = faults::SECONDS.max(self.start_seconds + LOAD_SECONDS);
+        match self.is_harness {
+            true => Some(text.to_owned()),
+            false => (self.start_seconds > 0).then(|| faults::timing(duration, self.start_seconds)),
+        }
     }
 
     /// Its faults. They begin when the system works, and those of a harness wait for its commands.
     pub(super) fn faults(&self) -> String {
         let open_to = |kind: &str| {
-            let open = self.servers.iter().filter(|(_, exempt)| !exempt.contains(kind));
-            let roles = Vec::from_iter(open.map(|(role, _)| role.as_str())).join(", ");
+            let roles = self.roles_open_to(kind);
             (format!("{{ role = \"{roles}\", count = 1 }}"), format!("{{ role = \"{roles}\" }}"))
         };
         let [(one, all), (paused, _), (apart, others)] = ["kill", "pause", "network"].map(open_to);
@@ -315,17 +341,23 @@ impl Driven {
             faults.push(("crash-in-a-command", "chance = 0.5", 8, "100ms..2s", format!("crash = {one}")));
             faults.push(("pause-in-a-command", "chance = 0.5", 16, "1s..3s", format!("pause = {paused}")));
         }
-        let mut text = String::new();
+        let mut blocks = Blocks { after: String::new(), text: String::new() };
         for (name, how_often, nth, length, inject) in
             faults.into_iter().filter(|(.., inject)| !inject.contains(r#""""#))
         {
-            let after = after(nth);
-            let _ = write!(
-                text,
-                "\n[[fault]]\nname = \"{name}\"\n{how_often}\nafter = {after}\nfor = \"{length}\"\ninject.{inject}\n"
-            );
+            blocks.after = after(nth);
+            blocks.add(name, how_often, length, &inject);
         }
-        text
+        if let Some(cluster) = &self.cluster {
+            blocks.add_shapes(cluster, &self.roles_open_to("network"));
+        }
+        blocks.text
+    }
+
+    /// The roles that faults of this `kind` may hit.
+    fn roles_open_to(&self, kind: &str) -> String {
+        let open = self.servers.iter().filter(|(_, exempt)| !exempt.contains(kind));
+        Vec::from_iter(open.map(|(role, _)| role.as_str())).join(", ")
     }
 }
 

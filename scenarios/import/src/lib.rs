@@ -20,6 +20,7 @@ mod model;
 mod notes;
 mod outside;
 mod own_images;
+mod peers;
 mod pipeline;
 mod preparation;
 mod project_file;
@@ -39,6 +40,7 @@ pub use compose::has_only_own_keys;
 pub use kubernetes::stand_ins::StandIns;
 pub use kubernetes::{Charts, STORIES, Story, as_values};
 pub use locate::{Located, has_system, locate};
+pub use peers::{Obstacle, Peers, Seen};
 pub use project_file::{OPEN, PROJECT_FILE, ProjectFile, RECORDING, uploads_of};
 pub use proposal::{Ask, Proposal};
 pub use repository::root_of;
@@ -77,8 +79,8 @@ pub struct Selection {
     pub tests_cluster: bool,
     /// Whether the team's own messages are followed, if there is a broker and no web application.
     pub follows_messages: bool,
-    /// The roles that a run without faults has shown to be jobs.
-    pub jobs: BTreeSet<String>,
+    /// What starts without faults have shown.
+    pub seen: Seen,
     /// The project's `hogwash.toml`. The fields above already have what it says in place of flags.
     pub file: Option<ProjectFile>,
 }
@@ -239,7 +241,7 @@ impl Project {
             notes,
             missing_application,
         };
-        clusters::arrange(driven::arranged(project)?, arguments)
+        clusters::arrange(driven::arranged(project, &arguments.seen)?, arguments)
     }
 
     /// Who puts it to work.
@@ -257,6 +259,16 @@ impl Project {
         self.services.iter().chain(&self.left_out).all(|service| service.known().is_some())
     }
 
+    /// Its compose files, in the order in which they are merged.
+    pub fn files(&self) -> &[PathBuf] {
+        &self.files
+    }
+
+    /// Whether a service that belongs to the deployment doesn't run.
+    pub fn lacks_services(&self) -> bool {
+        !self.left_out.is_empty()
+    }
+
     /// Whether built-in clients use its servers.
     pub fn tests_servers(&self) -> bool {
         self.tested.is_some()
@@ -264,7 +276,22 @@ impl Project {
 
     /// Whether its clients use a cluster, since it has no application.
     pub fn is_cluster_alone(&self) -> bool {
-        self.tested.as_ref().is_some_and(clusters::Tested::has_replicas)
+        self.tested.as_ref().is_some_and(clusters::Tested::has_replicas) || self.has_adapter_for_cluster()
+    }
+
+    /// Whether an adapter passes the requests of its clients on.
+    pub fn has_adapter(&self) -> bool {
+        self.driven.as_ref().is_some_and(|driven| !driven.is_harness)
+    }
+
+    /// Whether an adapter uses several servers.
+    fn has_adapter_for_cluster(&self) -> bool {
+        self.driven.as_ref().is_some_and(driven::Driven::is_cluster)
+    }
+
+    /// Whether only a start can show how long its cluster needs to form, and whether that has a leader.
+    pub fn needs_start(&self) -> bool {
+        self.has_adapter_for_cluster() || self.tested.as_ref().is_some_and(|tested| tested.is_observed)
     }
 
     /// The scenario file beside the compose file or the manifests; in their folder if only that has the files that they name.
@@ -443,7 +470,7 @@ fn complete(
         file.check(containers, cluster.is_some())?;
     }
     let replaced = arguments.file.as_ref().map(|file| file.add_services(containers));
-    for job in containers.iter_mut().filter(|one| arguments.jobs.contains(&service::role(&one.name))) {
+    for job in containers.iter_mut().filter(|one| arguments.seen.jobs.contains(&service::role(&one.name))) {
         job.deployment.own.retain(|(key, _)| key != sim::description::ONCE);
         job.deployment.own.push((sim::description::ONCE.to_owned(), "true".to_owned()));
     }

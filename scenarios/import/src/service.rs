@@ -168,8 +168,11 @@ impl Service {
 
     /// That product as the service configures it.
     pub(super) fn instance(&self) -> Option<Instance> {
-        let product = self.known()?;
-        let config = Config {
+        Some(Instance { product: self.known()?, config: self.config() })
+    }
+
+    pub(super) fn config(&self) -> Config {
+        Config {
             reference: self.image.clone(),
             command: self.given_command(),
             image: self.pin.as_ref().map(|pin| pin.image.clone()),
@@ -177,8 +180,7 @@ impl Service {
             folder: self.folder.clone(),
             volumes: self.files.iter().chain(&self.mounts).cloned().collect(),
             texts: self.texts.iter().cloned().collect(),
-        };
-        Some(Instance { product, config })
+        }
     }
 
     /// Whether it runs the server of its known product, and not one of the tools that come with it.

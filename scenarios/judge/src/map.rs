@@ -79,6 +79,16 @@ impl Mapper {
         map
     }
 
+    /// When a write was first confirmed.
+    pub fn written_ns(&self) -> Option<u64> {
+        self.heard().start.written_ns
+    }
+
+    /// Whether a node has said that it leads.
+    pub fn has_leader(&self) -> bool {
+        self.heard().start.has_leader
+    }
+
     /// The program that doesn't start, if there is one.
     pub fn unstarted(&self) -> Option<Unstarted> {
         self.heard().start.unstarted()

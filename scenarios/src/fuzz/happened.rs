@@ -1,9 +1,10 @@
 //! Which faults of a plan happened, so that a batch can name those that never did.
 
 use crate::minority::Minorities;
+use crate::scope::{FaultClass, Scope};
 use serde::{Deserialize, Serialize};
 use sim::fault::Inject;
-use sim::history::{Event, Fact, NodeIndex, Observer};
+use sim::history::{Event, Fact, Hop, NodeIndex, Observer};
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -23,11 +24,54 @@ pub(super) struct Faults {
     /// For each partition among replicas, whether clients asked its smaller side.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) minorities: Vec<bool>,
+    #[serde(default, skip_serializing_if = "Tried::is_empty")]
+    pub(super) tried: Tried,
+}
+
+/// What runs have tried, and so what a pass rests on.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case", default)]
+#[non_exhaustive]
+pub struct Tried {
+    /// The faults of the class `partitions` that had an effect.
+    pub partitions: u64,
+    /// How often another node began to lead once a fault had begun.
+    pub failovers: u64,
+    /// The confirmed writes, which the laws have checked.
+    pub writes: u64,
+    /// The poison messages that were sent.
+    pub poison: u64,
+}
+
+impl Tried {
+    fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+impl std::ops::AddAssign for Tried {
+    fn add_assign(&mut self, other: Self) {
+        self.partitions += other.partitions;
+        self.failovers += other.failovers;
+        self.writes += other.writes;
+        self.poison += other.poison;
+    }
 }
 
 impl Faults {
     pub(super) fn is_empty(&self) -> bool {
-        self.happened.is_empty() && self.idle.is_empty()
+        self.happened.is_empty() && self.idle.is_empty() && self.tried.is_empty()
+    }
+
+    /// Takes note of the classes that `scope` names. A run without any fault of them hasn't passed.
+    pub(super) fn within(mut self, scope: &Scope) -> Self {
+        if self.tried.poison > 0 && scope.names(FaultClass::Poison) {
+            self.happened.insert(FaultClass::Poison.word().to_owned());
+        } else if self.happened.is_empty() && self.idle.is_empty() {
+            let named = FaultClass::ALL.into_iter().filter(|class| scope.names(*class));
+            self.idle.extend(named.map(|class| class.word().to_owned()));
+        }
+        self
     }
 
     /// Whether the run had faults, and none of them happened.
@@ -45,6 +89,9 @@ struct Seen {
     hit: BTreeMap<u32, bool>,
     minorities: Minorities,
     exits: Exits,
+    tried: Tried,
+    /// The nodes that have led, and haven't stepped down.
+    leaders: BTreeSet<NodeIndex>,
 }
 
 /// Notes what the faults of a run do.
@@ -58,8 +105,8 @@ impl FaultsObserver {
 
     /// The faults of `plan`, whose run has ended.
     pub(super) fn faults(&self, plan: &Plan) -> Faults {
-        let Seen { hit, minorities, .. } = &*self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let (mut faults, mut with_effect) = (Faults::default(), BTreeSet::new());
+        let Seen { hit, minorities, tried, .. } = &*self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (mut faults, mut with_effect) = (Faults { tried: *tried, ..Faults::default() }, BTreeSet::new());
         // Such a run is not exercised until a thread stalls.
         let needs_effect = plan.faults.iter().all(|fault| matches!(fault.inject, Inject::Stall(_)));
         for (index, fault) in (0..).zip(&plan.faults) {
@@ -68,6 +115,8 @@ impl FaultsObserver {
             names.insert(block(&fault.name).to_owned());
             if hit.get(&index) == Some(&true) {
                 with_effect.insert(block(&fault.name).to_owned());
+                let class = FaultClass::of_fault(fault.inject.word());
+                faults.tried.partitions += u64::from(class == Some(FaultClass::Partitions));
             }
         }
         faults.minorities = minorities.all(plan).iter().map(|minority| minority.asked > 0).collect();
@@ -83,7 +132,8 @@ impl Observer for FaultsObserver {
     }
 
     fn observe_all(&mut self, events: &[Event]) {
-        let Seen { hit, minorities, exits } = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let Seen { hit, minorities, exits, tried, leaders } =
+            &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         for event in events {
             minorities.observe(event);
             match &event.fact {
@@ -92,7 +142,12 @@ impl Observer for FaultsObserver {
                 Fact::FaultEffect { fault, effect, .. } if effect.is_empty() => {
                     hit.entry(*fault).and_modify(|has_effect| *has_effect = false);
                 }
-                _ => {}
+                Fact::Lead { .. } => {
+                    tried.failovers += u64::from(leaders.insert(event.node) && !hit.is_empty())
+                }
+                Fact::Follow {} => drop(leaders.remove(&event.node)),
+                Fact::Hop { step: Hop::Poison, .. } => tried.poison += 1,
+                fact => tried.writes += u64::from(invariants::outage::confirms_write(fact)),
             }
         }
     }

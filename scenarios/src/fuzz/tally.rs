@@ -88,6 +88,8 @@ pub struct Summary {
     pub partitions: u64,
     /// Those whose smaller side clients asked.
     pub minorities_asked: u64,
+    /// What all runs have tried.
+    pub tried: super::Tried,
     /// Simulated time of all runs.
     pub sim_ns: u64,
     /// Events of all runs.
@@ -198,6 +200,7 @@ impl Tally {
         summary.runs += 1;
         summary.partitions += faults.minorities.len() as u64;
         summary.minorities_asked += faults.minorities.iter().filter(|is_asked| **is_asked).count() as u64;
+        summary.tried += faults.tried;
         summary.guided += u64::from(run.guided);
         let trouble = match result {
             RunResult::Ended(run_summary) => {

@@ -173,7 +173,8 @@ impl<'a> Work<'a> {
         } else {
             Steps::default()
         };
-        Ok(Made { result, faults: faults.faults(plan), logged, steps })
+        let faults = faults.faults(plan).within(&crate::scope::Scope::of(&self.batch.overrides)?);
+        Ok(Made { result, faults, logged, steps })
     }
 
     /// The report of a run that ended normally, or else the reason why it didn't.

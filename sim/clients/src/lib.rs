@@ -45,6 +45,8 @@ mod revisions;
 mod rollouts;
 mod rsa;
 mod s3;
+#[cfg(not(live))]
+pub mod scout;
 mod session;
 mod settings;
 #[cfg(not(live))]

@@ -70,7 +70,9 @@ impl Speak for Connection {
             // In a cluster, another node has the key.
             (_, Err(error)) if is_redirection(&error) => self.follow(&["GET", &key]).await,
             (Err(error), _) | (_, Err(error)) => Err(trouble(error)),
-            (Ok(Some(role)), _) if role != "master" => Err(Trouble::unavailable(format!("it is a {role}"))),
+            (Ok(Some(role)), _) if !takes_writes(&role) => {
+                Err(Trouble::unavailable(format!("it is a {role}")))
+            }
             (_, Ok(value)) => Ok(value),
         }
     }
@@ -97,7 +99,7 @@ impl Replica for Connection {
     async fn standing(&mut self) -> Result<Standing, Trouble> {
         // A primary answers with its offset, and then with its replicas.
         Ok(match &self.values(&["ROLE"]).await?[..] {
-            [Some(role), ..] if role != "master" => Standing::Follows,
+            [Some(role), ..] if !takes_writes(role) => Standing::Follows,
             [_, _, _, ..] => Standing::Leads,
             _ => Standing::Alone,
         })
@@ -217,6 +219,11 @@ fn encode(words: &[&str]) -> Vec<u8> {
     let head = format!("*{}\r\n", words.len());
     let words = words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len()));
     std::iter::once(head).chain(words).collect::<String>().into_bytes()
+}
+
+/// Whether a node with this answer to `ROLE` is a primary. A server with several has its own word for them.
+fn takes_writes(role: &str) -> bool {
+    !["slave", "replica", "sentinel"].contains(&role)
 }
 
 fn is_redirection(error: &str) -> bool {

@@ -251,6 +251,14 @@ impl<S: Stack> Stack for Hosting<S> {
     }
 
     fn client(&self, client: Client) -> Task {
+        if let Some(orders) = clients::scout::Orders::of(&client.deployment) {
+            let (deployment, is_first) = (client.deployment, client.index == 0);
+            return Box::pin(async move {
+                if is_first {
+                    clients::scout::scout(&deployment, &orders).await;
+                }
+            });
+        }
         let poison = crate::poison::of_stack(&self.own, &client);
         if !brings_clients(&client.deployment) {
             let work = self.own.client(client);

@@ -1,6 +1,6 @@
 //! The parts that a system of programs is designed to do without, by the nodes of a history.
 
-use sim::description::{Replicas, System};
+use sim::description::{MAY_FAIL, Replicas, System};
 use sim::history::NodeIndex;
 use sim::plan::Plan;
 use std::collections::BTreeSet;
@@ -42,6 +42,18 @@ impl Design {
     /// Whether users do without `node` only once its work has moved to another.
     pub(super) fn is_replaced(&self, node: NodeIndex) -> bool {
         self.replicas(node).is_some_and(Replicas::is_needed)
+    }
+
+    /// What a result adds if users weren't served without `nodes`, and it is only a guess that they should be.
+    pub(super) fn doubt(&self, nodes: &BTreeSet<NodeIndex>) -> String {
+        let mut sets = nodes.iter().filter_map(|node| self.replicas(*node));
+        let guessed = sets.find(|set| crate::outage::is_may_fail_guessed(&self.system, set));
+        guessed.map_or(String::new(), |set| {
+            let (spare, count) = (set.may_fail.value, set.nodes.len());
+            format!(
+                "; that contradicts the guess that {spare} of {count} may fail, which `{MAY_FAIL}` replaces"
+            )
+        })
     }
 
     /// Whether users should be served while all `nodes` are down.

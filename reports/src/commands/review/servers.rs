@@ -36,16 +36,23 @@ const SERVING_NS: u64 = 3 * SECOND;
 const RATE_PER_S: f64 = 6.0;
 
 /// Whether `entry` is a compose file with a cluster and no application, or a scenario.
-pub(super) fn is_cluster(program: &Program, entry: &Entry) -> bool {
+pub(super) fn is_cluster(program: &Program, entry: &Entry) -> Result<bool> {
     if entry.is_deployed() {
-        return import::is_compose(&entry.system)
-            && entry.unbuilt_project(program).is_ok_and(|project| project.is_cluster_alone());
+        return Ok(
+            import::is_compose(&entry.system) && compose::is_cluster_alone(program, &without_zones(entry))?
+        );
     }
     let has = |source: &[u8], keys: [&str; 3]| keys.iter().any(|key| review::file::states(source, key));
-    library::read_file(&entry.system).is_ok_and(|source| {
+    Ok(library::read_file(&entry.system).is_ok_and(|source| {
         has(&source, ["duration", "nodes", "fault"])
             && !has(&source, ["topology", "claim", "initiating-event"])
-    })
+    }))
+}
+
+/// The feeds are the review's own.
+fn without_zones(entry: &Entry) -> Entry {
+    let flags = crate::cli::ComposeArgs { zones: None, ..entry.flags.clone() };
+    Entry { system: entry.system.clone(), flags, file: entry.file.clone() }
 }
 
 pub(super) fn review(
@@ -184,10 +191,7 @@ fn scenario(program: &Program, entry: &Entry) -> Result<Scenario> {
         crate::needs::require([&scenario])?;
         return Ok(scenario);
     }
-    // The feeds are the review's own.
-    let flags = crate::cli::ComposeArgs { zones: None, ..entry.flags.clone() };
-    let mut scenario =
-        compose::of_entry(program, &Entry { system: entry.system.clone(), flags, file: entry.file.clone() })?;
+    let mut scenario = compose::of_entry(program, &without_zones(entry))?;
     scenario.workload.rate_per_s = scenario.workload.rate_per_s.min(RATE_PER_S);
     Ok(scenario)
 }

@@ -107,10 +107,26 @@ fn built(
         follows_messages: arguments.rolls_members,
         ..arguments.compose.selection(&own_files(program, arguments), arguments.file.as_ref())
     };
+    let usual = built_as(program, arguments, &selection)?;
+    if change.is_some() || usual.0.orders(&arguments.set).is_none() {
+        return Ok(usual);
+    }
+    let selection = Selection { tests_cluster: true, follows_messages: true, ..selection };
+    match crate::compose::peers(program, &built_as(program, arguments, &selection)?.0, &arguments.set)? {
+        Some(seen) => built_as(program, arguments, &Selection { seen, ..selection }),
+        None => Ok(usual),
+    }
+}
+
+fn built_as(
+    program: &Program,
+    arguments: &SurviveArgs,
+    selection: &Selection,
+) -> Result<(Project, Vec<String>)> {
     // The steps of a change depend on what its builds give.
-    let is_built = !arguments.list || change.is_some() && arguments.compose.may_build();
+    let is_built = !arguments.list || selection.change.is_some() && arguments.compose.may_build();
     let images = Images { sources: &program.images, may_build: arguments.compose.may_build() && is_built };
-    let mut project = Project::read_with(Path::new(&arguments.system), &selection, Some(images))?;
+    let mut project = Project::read_with(Path::new(&arguments.system), selection, Some(images))?;
     let flags = missing_flags(program, arguments, &project);
     let unbuilt = match project.missing().filter(|_| !arguments.list) {
         Some(missing) if !flags.is_empty() => Err(anyhow!("{missing}\n{}", program.advice(&flags.join(" ")))),

@@ -1,5 +1,6 @@
 //! What `hogwash test` takes a system for, and which strategies fit it.
 
+use crate::compose;
 use crate::entry::Entry;
 use crate::program::Program;
 use anyhow::Result;
@@ -9,7 +10,9 @@ use scenarios::scope::FaultClass;
 use sim::description::{Work, Workload};
 
 /// The number of seeds. A pipeline takes three to try each of its faults once.
-pub(super) const SEEDS: u64 = 6;
+const SEEDS: u64 = 6;
+/// The same if each seed has another shape of partition.
+const PARTITION_SEEDS: u64 = 8;
 /// The runs of a sweep without a time limit.
 pub(super) const SWEEP_RUNS: u64 = 30;
 
@@ -36,8 +39,8 @@ pub(super) enum Strategy {
 }
 
 impl Subject {
-    /// That of a system. Nothing is built for this.
-    pub(super) fn of(program: &Program, entry: &Entry) -> Result<Self> {
+    /// That of a system with these `overrides`. Only one that may be a cluster is built and started for this.
+    pub(super) fn of(program: &Program, entry: &Entry, overrides: &[(String, String)]) -> Result<Self> {
         if !entry.is_deployed() {
             let scenario = scenarios::library::find(&entry.system.to_string_lossy(), program.stack.as_ref())?;
             let load = match Workload::of(&scenario.settings) {
@@ -46,6 +49,9 @@ impl Subject {
                 _ => Load::Own,
             };
             return Ok(Self::System(load, false));
+        }
+        if compose::is_observed_cluster(program, entry, overrides)? {
+            return Ok(Self::System(Load::Clients, false));
         }
         let is_kubernetes = import::is_kubernetes(&entry.system);
         // Testing a StatefulSet as a cluster leaves all other workloads out.
@@ -65,6 +71,21 @@ impl Subject {
             }
         };
         Ok(Self::System(load, is_kubernetes))
+    }
+
+    /// Whether clients write data of their own to the system of `entry`, so that a pass needs a confirmed write.
+    pub(super) fn needs_writes(self, program: &Program, entry: &Entry) -> bool {
+        match self {
+            Self::System(Load::Clients, _) => true,
+            Self::System(Load::Own, _) if entry.is_deployed() => {
+                entry.unbuilt_project(program).is_ok_and(|project| project.has_adapter())
+            }
+            Self::System(Load::Own, _) => {
+                scenarios::library::find(&entry.system.to_string_lossy(), program.stack.as_ref())
+                    .is_ok_and(|scenario| Workload::of(&scenario.settings).has_own_data())
+            }
+            _ => false,
+        }
     }
 
     /// Its word in JSON, and what it is for people.
@@ -101,10 +122,17 @@ impl Subject {
         let is_injected = |class: &FaultClass| ![FaultClass::Poison, FaultClass::Config].contains(class);
         let injected = Vec::from_iter(classes.iter().copied().filter(is_injected));
         if classes.is_empty() || !injected.is_empty() {
-            all.extend([Strategy::Seeds(injected.clone()), Strategy::Sweep(injected)]);
+            // The seeds come first, since a pass rests on their counts, and a survey may take all the time.
+            all.insert(0, Strategy::Seeds(injected.clone()));
+            all.push(Strategy::Sweep(injected));
         }
         all
     }
+}
+
+/// The number of seeds with faults of these `classes`.
+pub(super) fn seeds(classes: &[FaultClass]) -> u64 {
+    if classes.contains(&FaultClass::Partitions) { PARTITION_SEEDS } else { SEEDS }
 }
 
 /// The families of questions that inject the faults of `class`.
@@ -155,7 +183,7 @@ impl Strategy {
             Self::Rehearsal => "each stage of the rollout, and the rollback".to_owned(),
             Self::Survey(None) => "one fault, race or duplicate at a time".to_owned(),
             Self::Survey(Some(_)) => "one fault at a time".to_owned(),
-            Self::Seeds(classes) => format!("{SEEDS} runs, each with other {}", faults(classes)),
+            Self::Seeds(classes) => format!("{} runs, each with other {}", seeds(classes), faults(classes)),
             Self::Sweep(classes) if has_time_limit => {
                 format!("runs with many {} and other operations, in the time that is left", faults(classes))
             }
@@ -186,7 +214,7 @@ mod tests {
 
     #[test]
     fn a_class_of_faults_gets_only_the_strategies_that_can_inject_it() {
-        assert_eq!(names(Load::Clients, &[Partitions]), ["survey of partitions", "seeds", "sweep"]);
+        assert_eq!(names(Load::Clients, &[Partitions]), ["seeds", "survey of partitions", "sweep"]);
         assert_eq!(names(Load::Requests, &[Partitions, Config]), ["survey of cut-links", "survey of config"]);
         assert_eq!(names(Load::Messages, &[Poison]), ["poison"]);
         assert!(names(Load::Own, &[Poison, Config]).is_empty());

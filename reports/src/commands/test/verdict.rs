@@ -2,8 +2,10 @@
 
 use super::strategy::Strategy;
 use crate::exit::Exit;
+use scenarios::fuzz::Tried;
 use scenarios::scope::FaultClass;
 use serde_json::{Value, json};
+use sim::text::counted;
 use std::collections::BTreeSet;
 
 /// How a strategy has ended.
@@ -23,6 +25,10 @@ pub(super) struct Verdict {
     pub(super) ended: Vec<(Strategy, Ended)>,
     pub(super) wanted: Vec<FaultClass>,
     pub(super) injected: BTreeSet<FaultClass>,
+    /// What the seeds and the sweep have tried, if there were any.
+    pub(super) tried: Option<Tried>,
+    /// Whether a pass of those needs a confirmed write.
+    pub(super) needs_writes: bool,
 }
 
 impl Ended {
@@ -57,12 +63,30 @@ impl Verdict {
         self.wanted.iter().filter(|class| !self.injected.contains(class)).map(|class| class.word()).collect()
     }
 
-    /// A pass needs a strategy that has passed, none that hasn't, and each wanted class of fault.
+    fn lacks_writes(&self) -> bool {
+        self.needs_writes && self.tried.is_some_and(|tried| tried.writes == 0)
+    }
+
+    /// What a test of partitions rests on.
+    fn counts(&self) -> Option<String> {
+        let tried = self.tried.filter(|_| self.wanted.contains(&FaultClass::Partitions))?;
+        let mut counts = vec![counted(tried.partitions, "partition")];
+        if self.needs_writes {
+            counts.extend([
+                counted(tried.failovers, "observed failover"),
+                counted(tried.writes, "checked write"),
+            ]);
+        }
+        Some(format!("  tried: {}", counts.join(", ")))
+    }
+
+    /// A pass needs a strategy that has passed, none that hasn't, each wanted class of fault, and a write if clients make any.
     pub(super) fn exit(&self) -> Exit {
         match self.exits().find(|exit| *exit != Exit::Success) {
             _ if self.exits().any(|exit| exit == Exit::Interrupted) => Exit::Interrupted,
             Some(exit) => exit,
             None if self.exits().next().is_none() || !self.missing().is_empty() => Exit::NothingRan,
+            None if self.lacks_writes() => Exit::NothingRan,
             None => Exit::Success,
         }
     }
@@ -72,11 +96,14 @@ impl Verdict {
         let has_own_reason =
             self.exit() == Exit::NothingRan && self.exits().all(|exit| exit == Exit::Success);
         if self.ended.len() == 1 && !has_own_reason {
-            return Vec::new();
+            return Vec::from_iter(self.counts());
         }
         let first = match (self.exit(), &self.missing()[..]) {
             (Exit::Success, _) => "PASSED".to_owned(),
             (Exit::Violation, _) => "FAILED".to_owned(),
+            (_, []) if has_own_reason && self.lacks_writes() => {
+                "NOT JUDGED: no write was confirmed".to_owned()
+            }
             (_, []) if has_own_reason => "NOT JUDGED: no run was made".to_owned(),
             (_, missing) if has_own_reason => {
                 format!("NOT JUDGED: no run had a fault of the kind {}", missing.join(" or "))
@@ -85,13 +112,14 @@ impl Verdict {
         };
         let rows =
             self.ended.iter().map(|(strategy, ended)| format!("  {}: {}", strategy.name(), ended.words().1));
-        [first].into_iter().chain(rows).collect()
+        [first].into_iter().chain(rows).chain(self.counts()).collect()
     }
 
     pub(super) fn json(&self) -> Value {
         let strategy = |(strategy, ended): &(Strategy, Ended)| json!({"name": strategy.name(), "result": ended.words().0});
         json!({"v": 1, "type": "test-finished", "result": Ended::With(self.exit()).words().0,
-            "strategies": Vec::from_iter(self.ended.iter().map(strategy)), "faults-not-injected": self.missing()})
+            "strategies": Vec::from_iter(self.ended.iter().map(strategy)), "faults-not-injected": self.missing(),
+            "tried": self.tried})
     }
 }
 
@@ -113,6 +141,24 @@ mod tests {
         assert_eq!(verdict(&[]).exit(), Exit::NothingRan);
         assert_eq!(verdict(&[Ended::With(Exit::Violation), PASSED]).exit(), Exit::Violation);
         assert_eq!(verdict(&[PASSED, Ended::With(Exit::NothingRan)]).exit(), Exit::NothingRan);
+    }
+
+    #[test]
+    fn partitions_without_a_write_give_no_pass_and_the_result_counts_both() {
+        let (mut tried, class) = (Tried::default(), FaultClass::Partitions);
+        tried.partitions = 8;
+        let of = |tried| Verdict {
+            wanted: vec![class],
+            injected: [class].into(),
+            tried: Some(tried),
+            needs_writes: true,
+            ..verdict(&[PASSED, PASSED])
+        };
+        assert_eq!(of(tried).exit(), Exit::NothingRan);
+        assert_eq!(of(tried).lines()[0], "NOT JUDGED: no write was confirmed");
+        (tried.writes, tried.failovers) = (90, 1);
+        assert_eq!(of(tried).exit(), Exit::Success);
+        assert_eq!(of(tried).lines()[3], "  tried: 8 partitions, 1 observed failover, 90 checked writes");
     }
 
     #[test]

@@ -36,7 +36,8 @@ impl Project {
     /// Whether its load is that of a cluster's clients or of its own producers, and no application takes requests.
     pub fn is_without_http(&self) -> bool {
         let is_application = |service: &Service| service.known().is_none() && !service.ports.is_empty();
-        let has_client = self.workload.iter().any(|(key, _)| key == "client");
+        let has_client = self.workload.iter().any(|(key, _)| key == "client")
+            || self.tested.as_ref().is_some_and(|tested| tested.is_observed);
         let is_alone = self.left_out.is_empty() && self.services.iter().all(|one| !one.may_serve_http());
         let is_tested = self.tested.as_ref().is_some_and(|tested| is_alone || tested.is_cluster());
         let has_application =

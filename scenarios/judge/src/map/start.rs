@@ -38,6 +38,9 @@ pub(super) struct Start {
     exits: Exits,
     /// When the workload first succeeded.
     working_ns: Option<u64>,
+    /// When a write was first confirmed, and whether a node has said that it leads.
+    pub(super) written_ns: Option<u64>,
+    pub(super) has_leader: bool,
     /// Whether the judge of messages has seen enough of them.
     is_learned: bool,
     /// The size of the map, and when that or a program's state last changed.
@@ -116,6 +119,8 @@ impl Start {
             programs: (0..).zip(&plan.nodes).filter_map(program).collect(),
             exits: Exits::default(),
             working_ns: None,
+            written_ns: None,
+            has_leader: false,
             is_learned: false,
             size: 0,
             changed_ns: 0,
@@ -153,6 +158,10 @@ impl Start {
             (_, fact) => matches!(fact, Fact::Receive { .. } | Fact::Written { .. } | Fact::Confirm { .. }),
         };
         self.is_learned |= is_learned;
+        self.has_leader |= matches!(event.fact, Fact::Lead { .. });
+        if self.written_ns.is_none() && invariants::outage::confirms_write(&event.fact) {
+            (self.written_ns, self.changed_ns) = (Some(event.at_ns), event.at_ns);
+        }
         self.working_ns = self.working_ns.or(works.then_some(event.at_ns));
         let Some(program) = self.programs.get_mut(&event.node) else { return };
         match &event.fact {
@@ -225,6 +234,7 @@ impl Start {
             is_waiting |= !program.failures.is_empty() || is_silent && is_patient;
         }
         is_waiting |= self.work == Work::Flows && !self.is_learned && deliveries < DELIVERIES;
+        is_waiting |= self.work == Work::Keys && self.written_ns.is_none();
         now_ns >= working_ns + WATCH_NS || !is_waiting && now_ns >= self.changed_ns.max(working_ns) + QUIET_NS
     }
 

@@ -28,6 +28,11 @@ pub const SETTINGS: &[Setting] = &[
         kind: SettingKind::Flag,
     },
     text(
+        super::SCOUT,
+        "",
+        "set by hogwash in the start that looks for a cluster: the ports and logins to try, in place of the workload",
+    ),
+    text(
         "workload.beside",
         "",
         "stores that some of the clients use directly, such as `postgres://user:password@db/shop redis://cache`",
