@@ -26,7 +26,8 @@ pub(crate) struct Started {
     pub(crate) map: Map,
     /// When a write was first confirmed.
     pub(crate) written_ns: Option<u64>,
-    pub(crate) has_leader: bool,
+    /// When a node first said that it leads.
+    pub(crate) led_ns: Option<u64>,
     /// That of its scout, and its time.
     pub(crate) report: Option<(Report, u64)>,
     /// By role, its last error or warning. With a scout, that is from before its greetings.
@@ -137,7 +138,7 @@ fn start(program: &Program, plan: &Plan) -> Result<(Started, Option<judge::map::
     let started = Started {
         map: mapper.map(),
         written_ns: mapper.written_ns(),
-        has_leader: mapper.has_leader(),
+        led_ns: mapper.led_ns(),
         report: heard.report.clone(),
         errors: heard.errors(plan),
     };

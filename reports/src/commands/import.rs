@@ -51,13 +51,8 @@ pub(crate) fn import(program: &Program, arguments: &ImportArgs) -> Result<Exit> 
     } else if output.exists() && !arguments.force {
         bail!("`{}` exists; `--force` replaces it, `--output` names another file", output.display());
     }
-    project
-        .notes
-        .iter()
-        .cloned()
-        .chain(project.missing())
-        .for_each(|note| program.say_once(&format!("note: {note}")));
-    let unbuilt = project.build(&program.common.store, entry.flags.build, &say)?;
+    let unbuilt = project.build(&program.common.store, entry.flags.build, &say);
+    let unbuilt = unbuilt.inspect_err(|_| say_notes(program, &project))?;
     if !unbuilt.is_empty() {
         say(&format!(
             "note: `--build` installs what the Dockerfiles of {} do, such as their libraries, into {}. Without it, \
@@ -69,6 +64,7 @@ pub(crate) fn import(program: &Program, arguments: &ImportArgs) -> Result<Exit> 
     let can_start = unbuilt.is_empty() && project.missing().is_none();
     let observed = can_start.then(|| observed(program, &entry, &project)).transpose()?.flatten();
     let project = observed.as_ref().map_or(&project, |observed| &observed.project);
+    say_notes(program, project);
     let is_cluster = is_cluster(project);
     let faults = if is_cluster { project.faults() } else { String::new() };
     let text = project.scenario(output.parent().unwrap_or(Path::new(""))) + &faults;
@@ -79,6 +75,11 @@ pub(crate) fn import(program: &Program, arguments: &ImportArgs) -> Result<Exit> 
     let first = if unbuilt.is_empty() { "" } else { "this command again with `--build --force`, then " };
     say(&format!("next: {first}{call} {} {output}", if is_cluster { "test" } else { "survive" }));
     Ok(Exit::Success)
+}
+
+fn say_notes(program: &Program, project: &Project) {
+    let notes = project.notes.iter().cloned().chain(project.missing());
+    notes.for_each(|note| program.say_once(&format!("note: {note}")));
 }
 
 fn is_cluster(project: &Project) -> bool {

@@ -82,7 +82,7 @@ impl Observed {
             selection.seen = seen;
             project = built(program, entry, &selection)?;
         }
-        let Started { mut map, written_ns, has_leader, errors, .. } = loop {
+        let Started { mut map, written_ns, led_ns, errors, .. } = loop {
             let started =
                 mapping::of(program, &parsed(program, &project, None)?, overrides, project.needs_start())?;
             let known = selection.seen.jobs.len();
@@ -98,8 +98,9 @@ impl Observed {
                 let first = "the cluster confirms no write, even without faults".to_owned();
                 bail!(Unstarted(with_errors(vec![first], errors.iter())));
             };
-            (selection.seen.start_seconds, selection.seen.has_leader) =
-                (start_seconds(written_ns), has_leader);
+            // A primary may lead only once its replicas have caught up.
+            selection.seen.start_seconds = start_seconds(written_ns.max(led_ns.unwrap_or(0)));
+            selection.seen.has_leader = led_ns.is_some();
             project = built(program, entry, &selection)?;
         }
         map.programs.extend(selection.seen.jobs.into_iter().map(|role| (role, Life::Job)));

@@ -10,10 +10,10 @@ const SYSTEMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scenarios/survive
 const REDIS: &str = "services:\n  db: { image: redis, restart: always, command: redis-server --appendonly yes --appendfsync SYNC }\n\
                      x-hogwash: { draw: false, rate: 5/s }\n";
 
-struct Folder(tempfile::TempDir);
+pub(crate) struct Folder(pub(crate) tempfile::TempDir);
 
 impl Folder {
-    fn with(files: &[(&str, &str)]) -> Self {
+    pub(crate) fn with(files: &[(&str, &str)]) -> Self {
         let folder = tempfile::tempdir().unwrap();
         for (name, text) in files {
             let path = folder.path().join(name);
@@ -25,7 +25,7 @@ impl Folder {
 
     /// Asserts the exit code of a command and some of what it prints, and returns its standard output.
     #[track_caller]
-    fn says(&self, line: &str, code: i32, words: &[&str]) -> String {
+    pub(crate) fn says(&self, line: &str, code: i32, words: &[&str]) -> String {
         let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
         command.args(line.split(' ')).current_dir(&self.0).env("HOGWASH_ENGINE", "none");
         let output = command.env("XDG_CACHE_HOME", self.0.path().join("cache")).output().unwrap();
@@ -38,7 +38,7 @@ impl Folder {
     }
 
     #[track_caller]
-    fn json(&self, line: &str, code: i32) -> Vec<Value> {
+    pub(crate) fn json(&self, line: &str, code: i32) -> Vec<Value> {
         let printed = self.says(&format!("{line} --message-format json"), code, &[]);
         printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
     }

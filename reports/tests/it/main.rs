@@ -79,6 +79,7 @@ mod own_clients;
 mod page;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod partitions;
+mod peers;
 mod pipes;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod products;

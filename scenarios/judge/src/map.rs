@@ -84,9 +84,9 @@ impl Mapper {
         self.heard().start.written_ns
     }
 
-    /// Whether a node has said that it leads.
-    pub fn has_leader(&self) -> bool {
-        self.heard().start.has_leader
+    /// When a node first said that it leads.
+    pub fn led_ns(&self) -> Option<u64> {
+        self.heard().start.led_ns
     }
 
     /// The program that doesn't start, if there is one.

@@ -110,7 +110,7 @@ impl Project {
 
     /// What a scout needs in order to find out whether it is a cluster; `None` if its files and `overrides` show that it is none.
     pub fn orders(&self, overrides: &[(String, String)]) -> Option<Orders> {
-        let (sets, given) = (alike(self), |key| self.given(key, overrides));
+        let (sets, given) = (alike(self), |key: &str| self.given(key, overrides));
         let has_store_client = match given("client") {
             Some(client) => Workload::named(&client).is_some_and(|it| it.work == Work::Keys && !it.is_http),
             None => ["target", "traffic", "description"].into_iter().all(|key| given(key).is_none()),

@@ -38,9 +38,11 @@ pub(super) struct Start {
     exits: Exits,
     /// When the workload first succeeded.
     working_ns: Option<u64>,
-    /// When a write was first confirmed, and whether a node has said that it leads.
+    /// When a write was first confirmed, and when a node first said that it leads.
     pub(super) written_ns: Option<u64>,
-    pub(super) has_leader: bool,
+    pub(super) led_ns: Option<u64>,
+    /// Whether the plan asks its nodes that.
+    seeks_leader: bool,
     /// Whether the judge of messages has seen enough of them.
     is_learned: bool,
     /// The size of the map, and when that or a program's state last changed.
@@ -120,7 +122,8 @@ impl Start {
             exits: Exits::default(),
             working_ns: None,
             written_ns: None,
-            has_leader: false,
+            led_ns: None,
+            seeks_leader: plan.faults.iter().any(|fault| !plan.leaders_needed(fault).is_empty()),
             is_learned: false,
             size: 0,
             changed_ns: 0,
@@ -158,7 +161,7 @@ impl Start {
             (_, fact) => matches!(fact, Fact::Receive { .. } | Fact::Written { .. } | Fact::Confirm { .. }),
         };
         self.is_learned |= is_learned;
-        self.has_leader |= matches!(event.fact, Fact::Lead { .. });
+        self.led_ns = self.led_ns.or(matches!(event.fact, Fact::Lead { .. }).then_some(event.at_ns));
         if self.written_ns.is_none() && invariants::outage::confirms_write(&event.fact) {
             (self.written_ns, self.changed_ns) = (Some(event.at_ns), event.at_ns);
         }
@@ -235,6 +238,7 @@ impl Start {
         }
         is_waiting |= self.work == Work::Flows && !self.is_learned && deliveries < DELIVERIES;
         is_waiting |= self.work == Work::Keys && self.written_ns.is_none();
+        is_waiting |= self.seeks_leader && self.led_ns.is_none() && is_patient;
         now_ns >= working_ns + WATCH_NS || !is_waiting && now_ns >= self.changed_ns.max(working_ns) + QUIET_NS
     }
 
