@@ -1,13 +1,10 @@
 //! Compose files as the scenarios of `run` and `fuzz`.
 
-mod observed;
-
-pub(crate) use observed::{Observed, peers};
-
 use crate::batch::selection::has_scenarios;
 use crate::cli::ComposeArgs;
 use crate::entry::Entry;
 use crate::forms::batch::Failure;
+use crate::observed::{self, Observed, peers};
 use crate::program::Program;
 use anyhow::{Result, bail};
 use import::change::Checkout;

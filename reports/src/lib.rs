@@ -37,6 +37,8 @@ mod lost;
 mod mapping;
 #[cfg(not(live))]
 mod needs;
+#[cfg(not(any(live, hogwash_lean)))]
+mod observed;
 mod options;
 #[cfg(not(live))]
 pub mod page;

@@ -12,8 +12,8 @@ use scenarios::planner;
 use scenarios::scenario::{Injection, Placement, RoleChange, Scenario, Targets, Variant};
 use scenarios::target::Target;
 use scenarios::value::Between;
-use sim::description::{Cure, Group, System};
-use sim::plan::{CLIENT_ROLE, Plan};
+use sim::description::{Cure, Group, Kind, System};
+use sim::plan::Plan;
 use sim::stack::{Stack, listed_roles};
 use std::collections::BTreeMap;
 
@@ -52,6 +52,13 @@ pub struct Servers {
 
 fn setting<'a>(scenario: &'a Scenario, name: &str) -> &'a str {
     scenario.settings.get(name).map_or("", String::as_str)
+}
+
+/// The roles of `topology` that run on the hosts under review. An adapter and a job that has ended don't.
+fn servers(topology: &Scenario) -> Vec<String> {
+    let system = System::new(&topology.settings, &topology.plan_nodes());
+    let serves = |role: &&String| system.role(role).is_some_and(|role| role.kind.value == Kind::Server);
+    topology.nodes.iter().map(|nodes| &nodes.role).filter(serves).cloned().collect()
 }
 
 impl Servers {
@@ -225,8 +232,8 @@ fn without_faults(scenario: &Scenario, stack: &dyn Stack, inputs: &Inputs) -> Sc
 
 /// The change that puts the members of each of `groups` on this many feeds in turn, and other servers on the first.
 fn spread(topology: &Scenario, groups: &[Group], feeds: u32) -> Variant {
-    let servers = topology.nodes.iter().filter(|nodes| nodes.role != CLIENT_ROLE);
-    let nodes = servers.map(|nodes| {
+    let servers = servers(topology);
+    let nodes = topology.nodes.iter().filter(|nodes| servers.contains(&nodes.role)).map(|nodes| {
         let roles = groups.iter().map(|group| &group.roles).find(|roles| roles.contains(&nodes.role));
         let earlier = roles.into_iter().flatten().take_while(|role| **role != nodes.role);
         let before: u32 = earlier
@@ -252,8 +259,8 @@ fn place(topology: &mut Scenario, groups: &[Group], feeds: Option<u32>) -> Optio
     if let Some(feeds) = feeds {
         *topology = topology.with(&spread(topology, groups, feeds));
     }
-    let mut unplaced = Vec::new();
-    for nodes in topology.nodes.iter_mut().filter(|nodes| nodes.role != CLIENT_ROLE) {
+    let (mut unplaced, servers) = (Vec::new(), servers(topology));
+    for nodes in topology.nodes.iter_mut().filter(|nodes| servers.contains(&nodes.role)) {
         let placement = nodes.domains.get(POWER).or(nodes.domains.get("zone")).cloned();
         unplaced.extend(placement.is_none().then(|| nodes.role.clone()));
         nodes.domains.insert(POWER.to_owned(), placement.unwrap_or(Placement::Same("A".to_owned())));
@@ -328,16 +335,15 @@ fn title(frequency: &Frequency) -> String {
 /// The events that are simulated, and the team's inputs that aren't.
 fn events(topology: &Scenario, inputs: &Inputs) -> (Vec<Event>, Vec<Unsimulated>) {
     let (mut events, mut unsimulated) = (Vec::new(), inputs.unsimulated.clone());
-    let servers = topology.nodes.iter().map(|nodes| &*nodes.role).filter(|role| *role != CLIENT_ROLE);
-    let servers = Vec::from_iter(servers).join(", ");
-    let hosts = topology.plan_nodes().into_iter().filter(|node| !node.is_client());
-    let feeds = std::collections::BTreeSet::from_iter(hosts.map(|mut node| node.domains.remove(POWER))).len();
+    let servers = servers(topology);
+    let hosts = Vec::from_iter(topology.plan_nodes().into_iter().filter(|node| servers.contains(&node.role)));
+    let feeds = std::collections::BTreeSet::from_iter(hosts.iter().map(|node| node.domains.get(POWER))).len();
+    let servers = servers.join(", ");
     for frequency in inputs.frequencies.iter().filter(|one| one.rate.per_year > 0.0) {
         let (target, places) = match frequency.kind {
-            "host-lost" => (
-                Target::Any(Between::exactly(1)),
-                topology.plan_nodes().iter().filter(|node| !node.is_client()).count(),
-            ),
+            "host-lost" => {
+                (Target::Role { role: servers.clone(), count: Some(Between::exactly(1)) }, hosts.len())
+            }
             "zone-lost" => (Target::Domain { kind: POWER.to_owned(), value: None, fraction: None }, feeds),
             "cluster-restart" => (Target::Role { role: servers.clone(), count: None }, 1),
             _ if frequency.is_default => continue,

@@ -4,9 +4,10 @@
 mod adapter;
 
 use crate::cli::ComposeArgs;
-use crate::compose::{self, Observed};
+use crate::compose;
 use crate::entry::Entry;
 use crate::exit::Exit;
+use crate::observed::Observed;
 use crate::program::Program;
 use anyhow::{Context, Result, bail};
 use clap::Args;

@@ -112,7 +112,7 @@ fn built(
         return Ok(usual);
     }
     let selection = Selection { tests_cluster: true, follows_messages: true, ..selection };
-    match crate::compose::peers(program, &built_as(program, arguments, &selection)?.0, &arguments.set)? {
+    match crate::observed::peers(program, &built_as(program, arguments, &selection)?.0, &arguments.set)? {
         Some(seen) => built_as(program, arguments, &Selection { seen, ..selection }),
         None => Ok(usual),
     }

@@ -24,9 +24,9 @@ pub(crate) struct Observed {
 }
 
 /// What a scout has shown of a system that is a cluster, or is meant to be one.
-pub(super) struct Scouted {
+pub(crate) struct Scouted {
     seen: Seen,
-    pub(super) peers: Peers,
+    pub(crate) peers: Peers,
     /// By role, its last error.
     errors: BTreeMap<String, String>,
 }
@@ -110,7 +110,7 @@ impl Observed {
 }
 
 /// What a start without load shows of `project`, if that may be a cluster and is one.
-pub(super) fn scouted(
+pub(crate) fn scouted(
     program: &Program,
     project: &Project,
     overrides: &[(String, String)],
@@ -194,7 +194,7 @@ fn with_errors<'a>(lines: Vec<String>, errors: impl Iterator<Item = (&'a String,
 }
 
 /// The project of `entry`, with its builds.
-pub(super) fn built(program: &Program, entry: &Entry, selection: &Selection) -> Result<Project> {
+pub(crate) fn built(program: &Program, entry: &Entry, selection: &Selection) -> Result<Project> {
     let images = Images { sources: &program.images, may_build: entry.flags.may_build() };
     let mut project = Project::read_with(&entry.system, selection, Some(images))?;
     project.notes.iter().for_each(|note| say_note(program, note));
@@ -207,7 +207,7 @@ pub(super) fn built(program: &Program, entry: &Entry, selection: &Selection) -> 
 }
 
 /// The scenario of `project`, with these blocks of `faults`.
-pub(super) fn parsed(program: &Program, project: &Project, faults: Option<&str>) -> Result<Scenario> {
+pub(crate) fn parsed(program: &Program, project: &Project, faults: Option<&str>) -> Result<Scenario> {
     let origin = project.scenario_path();
     let text = project.scenario(origin.parent().unwrap_or(Path::new(""))) + faults.unwrap_or_default();
     let mut scenario =
