@@ -38,7 +38,7 @@ const REPORT: &str = "scout";
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Orders {
-    /// Sets of roles that may be peers. It waits until the nodes of one set are connected.
+    /// Sets of roles that may be peers. It waits until the nodes of each set are connected.
     pub alike: Vec<Vec<String>>,
     /// The roles whose ports it tries.
     pub roles: Vec<String>,
@@ -171,7 +171,7 @@ pub async fn scout(deployment: &Deployment, orders: &Orders) {
     sim::node::record(report.fact());
 }
 
-/// The connections among programs, once those of one set have joined all its nodes; `None` if they never do.
+/// The connections among programs, once they join the nodes of each set or the time is up; `None` if no set has any.
 async fn await_peers(deployment: &Deployment, orders: &Orders) -> Option<Links> {
     let heard = Arc::new(Mutex::new(Links::new()));
     let hearing = heard.clone();
@@ -198,7 +198,7 @@ async fn await_peers(deployment: &Deployment, orders: &Orders) -> Option<Links> 
             let own = links.iter().filter(|(from, to, _)| nodes.contains(from) && nodes.contains(to));
             BTreeSet::from_iter(own.flat_map(|(from, to, _)| [*from, *to])).len()
         };
-        if sets.iter().any(|nodes| joined(nodes) == nodes.len()) && changed.elapsed() >= QUIET {
+        if sets.iter().all(|nodes| joined(nodes) == nodes.len()) && changed.elapsed() >= QUIET {
             return Some(links);
         } else if begun.elapsed() >= CONNECTING {
             return sets.iter().any(|nodes| joined(nodes) > 0).then_some(links);

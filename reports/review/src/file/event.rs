@@ -154,7 +154,7 @@ fn drawn_among(injection: &Injection, nodes: &[NodePlan]) -> Vec<(String, Target
             values.into_iter().map(|value| (format!("{kind}={value}"), domain(value))).collect()
         }
         Some(Target::Role { role, count: Some(Between { least: 1, most: 1 }) }) => {
-            named(&|node| node.role == *role)
+            named(&|node| sim::stack::listed_roles(role).any(|one| one == node.role))
         }
         Some(Target::Any(Between { least: 1, most: 1 })) => named(&|node| !node.is_client()),
         _ => Vec::new(),

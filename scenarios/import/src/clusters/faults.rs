@@ -66,10 +66,12 @@ impl Blocks {
             self.add("cut-of-a-minority", SHAPE_CHANCE, "8s..20s", &cut(&some(minority), &all, true));
         }
         if minority > 0 {
-            let one = |role: Option<&str>| format!("{{ role = \"{}\", count = 1 }}", role.unwrap_or(roles));
-            let (from, to) = match has_leader {
-                true => (first.clone(), format!("{{ follower-of = \"{roles}\" }}")),
-                false => (one(roles.split(", ").next()), one(roles.split_once(", ").map(|(_, rest)| rest))),
+            let (from, to) = match roles.split_once(", ") {
+                _ if *has_leader => (first.clone(), format!("{{ follower-of = \"{roles}\" }}")),
+                Some((one, rest)) => {
+                    [one, rest].map(|role| format!("{{ role = \"{role}\", count = 1 }}")).into()
+                }
+                None => [1, 2].map(|number| format!("\"node={roles}-{number}\"")).into(),
             };
             self.add("bridge", SHAPE_CHANCE, "8s..20s", &cut(&from, &to, true));
         }
