@@ -1,6 +1,4 @@
 //! A cluster is recognised by what its servers do, and its protocol chooses its client.
-#![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
-#![expect(clippy::disallowed_methods, reason = "tests read files of the machine")]
 
 use crate::first_contact::Folder;
 use crate::survive::is_missing;
