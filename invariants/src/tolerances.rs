@@ -48,6 +48,8 @@ pub const WATCH_LAG_NS: u64 = 5 * SECOND;
 pub const STORM_PAUSE_NS: u64 = 250 * MILLISECOND;
 /// The same while a user waits for the answer, where polling is no excuse.
 pub const STORM_PAUSE_WHILE_WAITING_NS: u64 = SECOND;
+/// Work that takes this long has waited for a lease or a retry, since no fault of a pipeline lasts as long.
+pub const LATE_WORK_NS: u64 = 90 * SECOND;
 
 // Leaks
 

@@ -352,26 +352,22 @@ fn a_soak_test_on_one_key_is_judged_in_time() {
 }
 
 #[test]
-fn a_consumer_may_end_at_poison_only_if_nobody_asked_for_poison_and_it_has_no_place_for_it() {
+fn one_line_accepts_a_consumer_that_stops_at_poison_and_nothing_else() {
     let law = &invariants::messages::LAW;
-    let path = histories(law).into_iter().find(|path| path.ends_with("violated-stuck-behind-poison.txt"));
-    let text = std::fs::read_to_string(path.unwrap()).unwrap();
-    let (ends, spare) = (
-        "15s worker-1 exit cause=returned\n".to_owned(),
-        "16s client-1 spare-place topic=orders place=db.dead\n",
-    );
-    for (poison, more, verdict) in [
-        ("auto", ends.clone(), Verdict::Held),
-        ("true", ends.clone(), Verdict::Violated),
-        ("auto", ends + spare, Verdict::Violated),
-        ("auto", String::new(), Verdict::Violated),
+    for (history, accepted, verdict) in [
+        ("violated-stuck-behind-poison.txt", "halts orders", Verdict::Held),
+        ("violated-stuck-behind-poison.txt", "handover orders", Verdict::Violated),
+        ("violated-open-messages-stop-the-consumer.txt", "halts orders", Verdict::Violated),
+        ("violated-a-framework-loses-at-the-handover.txt", "handover orders", Verdict::Held),
+        ("violated-a-framework-loses-in-the-handler.txt", "handover orders", Verdict::Violated),
     ] {
-        let events = from_text(&text.replace("30s world healed", &format!("{more}30s world healed")), &NODES);
-        let settings = [(invariants::messages::POISON.to_owned(), poison.to_owned())].into();
-        let finding = check(law, &Plan { settings, ..plan() }, &events.unwrap());
-        assert_eq!(finding.verdict, verdict, "{poison} {more}");
-        let warns =
-            finding.because.is_some_and(|text| text.contains("warning: worker ends at a poison message"));
-        assert_eq!(warns, verdict == Verdict::Held, "{poison} {more}");
+        let path = histories(law).into_iter().find(|path| path.ends_with(history)).unwrap();
+        let events = from_text(&std::fs::read_to_string(path).unwrap(), &NODES).unwrap();
+        let settings = [(invariants::messages::ACCEPT.to_owned(), accepted.to_owned())].into();
+        assert_eq!(
+            check(law, &Plan { settings, ..plan() }, &events).verdict,
+            verdict,
+            "{history} {accepted}"
+        );
     }
 }

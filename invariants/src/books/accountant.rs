@@ -2,10 +2,10 @@
 
 use super::{Books, Entry, Reason, Standing, Subject, UNJUDGED};
 use crate::accepted::{self, Accepted};
-use crate::messages;
+use crate::messages::{self, Framework};
 use sim::description::map::{Holds, Life, Link, Map, Place, Sort, Traffic};
 use sim::description::{Duty, Kind, Role, System, Work, Workload};
-use sim::history::{Fact, Limit};
+use sim::history::{Channel, Fact, Limit};
 use sim::plan::{CLIENT_ROLE, Plan};
 use sim::stack::listed_roles;
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,6 +20,12 @@ pub struct Accountant {
     only_reads: bool,
     /// The effects of flows, by the names that results have for them.
     effects: Vec<(String, Limit)>,
+    /// By topic, the carriers through which work is followed by its values.
+    carriers: BTreeMap<String, BTreeSet<String>>,
+    /// The producers and consumers of those topics, each with its carrier.
+    carried: BTreeSet<(String, String)>,
+    /// The frameworks of flows.
+    frameworks: Vec<&'static Framework>,
     /// By topic, the first reason why its messages can't be followed.
     unfollowed: BTreeMap<String, String>,
 }
@@ -33,9 +39,15 @@ impl Accountant {
     /// Takes note of a fact of a run.
     pub fn hear(&mut self, fact: &Fact) {
         match fact {
-            Fact::Flow { producer, .. } => self.judged.extend(listed_roles(producer).map(str::to_owned)),
-            Fact::FlowEffect { effect, consumer, limit, .. } => {
-                self.judged.extend(listed_roles(consumer).map(str::to_owned));
+            Fact::Flow { topic, channel, producer, broker, .. } => {
+                if *channel == Channel::Carried {
+                    self.carriers.insert(topic.clone(), listed_roles(broker).map(str::to_owned).collect());
+                }
+                self.takes_part(topic, producer);
+            }
+            Fact::Framework { name, .. } => self.frameworks.extend(Framework::named(name)),
+            Fact::FlowEffect { topic, effect, consumer, limit, .. } => {
+                self.takes_part(topic, consumer);
                 self.effects.push((effect.to_lowercase(), *limit));
             }
             Fact::Unfollowed { topic, reason } => {
@@ -46,6 +58,14 @@ impl Accountant {
                 self.only_reads = found["pages"].as_str().is_some_and(|pages| !pages.is_empty());
             }
             _ => {}
+        }
+    }
+
+    fn takes_part(&mut self, topic: &str, roles: &str) {
+        for role in listed_roles(roles) {
+            self.judged.insert(role.to_owned());
+            let carriers = self.carriers.get(topic).into_iter().flatten();
+            self.carried.extend(carriers.map(|carrier| (role.to_owned(), carrier.clone())));
         }
     }
 
@@ -262,7 +282,8 @@ impl<'a> Audit<'a> {
         let is_hidden = *traffic == Traffic::Unreadable
             && !protocol.is_decoded()
             && self.is_in_flows(from)
-            && self.is_store(to);
+            && self.is_store(to)
+            && !self.evidence.carried.contains(&(from.clone(), to.clone()));
         let standing = match of_program {
             Standing::Judged if is_hidden && from != to => Standing::NotJudged(Reason::Unreadable(*protocol)),
             _ if *traffic == Traffic::Idle => Standing::NoWork,
@@ -280,6 +301,9 @@ impl<'a> Audit<'a> {
                 match effects.map(|(_, limit)| *limit != Limit::AtLeast).max() {
                     Some(true) => Standing::Judged,
                     Some(false) => Standing::NotJudged(Reason::Uncounted),
+                    None if self.evidence.frameworks.iter().any(|framework| framework.keeps(name)) => {
+                        Standing::NoWork
+                    }
                     None => Standing::NotJudged(Reason::NoEffect),
                 }
             }

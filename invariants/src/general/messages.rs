@@ -6,25 +6,32 @@
 mod accept;
 mod cause;
 mod cures;
+mod frameworks;
 mod ledger;
 mod settings;
 mod story;
+mod troubles;
 
 pub(crate) use accept::accepts_unjudged;
 pub use accept::{ACCEPT, check_accepted};
+pub use frameworks::Framework;
 pub use ledger::Ledger;
-pub use settings::{AUTO, POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, TAKE_TURNS, first_of, second_of};
+pub use settings::{
+    MANAGED, POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, TAKE_TURNS, first_of, second_of,
+};
 
 use crate::effects::{Damage, signed};
+use crate::tolerances::{IN_FLIGHT_NS, LATE_WORK_NS};
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
 use accept::{Accepted, Harm};
-use cause::{Cause, Loss, Troubles};
+use cause::{Cause, Loss};
 use ledger::{Effect, Flow, Message, Total};
 use sim::history::{Event, Fact, Limit};
 use sim::plan::Plan;
 use sim::text::counted;
 use std::collections::{BTreeMap, BTreeSet};
+use troubles::Troubles;
 
 /// A message that was in flight when its producer was killed isn't owed, and poison may have any outcome.
 pub const LAW: Law = Law {
@@ -47,8 +54,8 @@ struct Messages {
     troubles: Troubles,
     accepted: Accepted,
     has_faults: bool,
-    /// Whether a consumer without a place for poison may end at it.
-    may_halt: bool,
+    /// The topics that get no further messages, each with the time of its last one, and its longest usual pause.
+    standstills: Vec<(String, u64, u64)>,
     /// The topics that are no flows, and why, each on a line.
     others: Vec<String>,
     /// By topic, why its messages aren't judged.
@@ -64,8 +71,8 @@ struct Judged {
     messages: u64,
     /// By topic and remark, the number of messages that are irregular, and no failure.
     remarks: BTreeMap<(String, &'static str), usize>,
-    /// By topic, the poison that its consumer ends at, if that is no failure.
-    halts: BTreeMap<String, String>,
+    /// By topic, the longest time that a late message has taken.
+    late: BTreeMap<String, u64>,
     /// The number of those that may still get their effects.
     open: usize,
 }
@@ -77,7 +84,7 @@ impl Messages {
             troubles: Troubles::new(plan),
             accepted: Accepted::of(plan),
             has_faults: !plan.faults.is_empty(),
-            may_halt: plan.settings.get(POISON).is_some_and(|word| word == AUTO),
+            standstills: Vec::new(),
             others: Vec::new(),
             unfollowed: Vec::new(),
             is_tallied: false,
@@ -88,11 +95,27 @@ impl Messages {
     fn judge(&self, at_ns: u64, is_final: bool) -> Judged {
         let mut judged = Judged::default();
         // An effect of a later flow is doubled for the earlier one too, and the later one shows who did it.
-        let mut later = Vec::new();
+        let (mut later, mut unacknowledged) = (Vec::new(), Vec::new());
         for message in self.ledger.messages.values().filter(|message| !message.tallies.is_empty()) {
             let Some(flow) = self.ledger.flows.get(&message.topic) else { continue };
             judged.messages += 1;
+            let done =
+                message.tallies.iter().find(|(_, times)| *times > 0).and_then(|(name, _)| flow.effect(name));
+            if message.is_aborted() {
+                done.into_iter().for_each(|effect| {
+                    self.add(&mut judged, at_ns, (flow, effect, message), &Cause::Aborted)
+                });
+                continue;
+            }
             let wrong = Vec::from_iter(flow.wrong_effects(message));
+            if let Some(effect) = done.filter(|_| wrong.is_empty()) {
+                let cause = self.troubles.unacknowledged(flow, message).filter(|_| is_final);
+                unacknowledged.extend(cause.map(|cause| ((flow, effect, message), cause)));
+                if let Some(took_ns) = message.took_ns(flow).filter(|took_ns| *took_ns >= LATE_WORK_NS) {
+                    let longest_ns = judged.late.entry(flow.topic.clone()).or_default();
+                    *longest_ns = took_ns.max(*longest_ns);
+                }
+            }
             for &(effect, _) in wrong.iter().filter(|(_, damage)| *damage == Damage::DoneTwice) {
                 let cause = Cause::Doubled(self.troubles.doubler(message, effect));
                 match effect.limit {
@@ -117,8 +140,47 @@ impl Messages {
                 self.add(&mut judged, at_ns, (flow, effect, message), &cause);
             }
         }
+        for (case @ (flow, ..), cause) in unacknowledged {
+            // A message that also lacks its effect shows the same bug better.
+            let is_stuck = |shape: &String| shape.starts_with("stuck") && is_about(shape, &flow.topic);
+            if !judged.shapes.iter().any(is_stuck) {
+                self.add(&mut judged, at_ns, case, &cause);
+            }
+        }
         self.ledger.totals.iter().for_each(|total| self.judge_total(&mut judged, at_ns, total, is_final));
+        self.standstills.iter().for_each(|standstill| self.judge_standstill(&mut judged, at_ns, standstill));
         judged
+    }
+
+    /// A producer may just be done. So it fails only if its last message meets a fault of itself or of its broker.
+    fn judge_standstill(
+        &self,
+        judged: &mut Judged,
+        at_ns: u64,
+        (topic, since_ns, pause_ns): &(String, u64, u64),
+    ) {
+        let Some(flow @ Flow { producer, broker, .. }) = self.ledger.flows.get(topic) else { return };
+        let parties = format!("{producer}, {broker}");
+        let Some(fault) = self.troubles.fault_of(&parties, *since_ns, since_ns + pause_ns + IN_FLIGHT_NS)
+        else {
+            return;
+        };
+        if self.accepted.has(Harm::Lost, topic) {
+            return judged.remark(flow, Harm::Lost.remark());
+        }
+        let text = format!(
+            "{topic} never moves again: since the {}, no message of {producer} has reached {broker} in {}",
+            fault.what,
+            story::seconds(at_ns - since_ns)
+        );
+        let evidence = vec![flow.line(), format!("cure: {}", cures::STANDSTILL)];
+        judged.violations.add_all(
+            at_ns,
+            &format!("never moves again: {topic}: {producer}"),
+            None,
+            text,
+            evidence,
+        );
     }
 
     fn accepts_doubled(&self, flow: &Flow, effect: &Effect) -> bool {
@@ -129,15 +191,6 @@ impl Messages {
         let (flow, effect, _) = case;
         if self.accepted.has(cause.harm(), &flow.topic) {
             return judged.remark(flow, cause.harm().remark());
-        }
-        // Without a place for a message that it can't handle, a consumer can only end or lose it.
-        if let Cause::Halted(Some(poison)) = cause
-            && self.may_halt
-            && poison.ends_consumer
-            && flow.spare.is_none()
-        {
-            judged.halts.entry(flow.topic.clone()).or_insert_with(|| story::halt(flow, effect, poison));
-            return;
         }
         let shape = format!("{}: {}: {}", cause.word(), flow.topic, effect.name);
         // One message shows a bug best.
@@ -230,6 +283,9 @@ impl Invariant for Messages {
         match &event.fact {
             Fact::Unfollowed { topic, reason } => self.unfollowed.push((topic.clone(), reason.clone())),
             Fact::NoFlow { topic, reason } => self.others.push(format!("{topic} is no flow: {reason}")),
+            Fact::Standstill { topic, since_ns, pause_ns } => {
+                self.standstills.push((topic.clone(), *since_ns, *pause_ns))
+            }
             Fact::Tallied { is_final } => {
                 (self.result, self.is_tallied) = (self.judge(event.at_ns, *is_final), true);
             }
@@ -246,7 +302,11 @@ impl Invariant for Messages {
         let remarks = self.result.remarks.iter();
         let remarks = remarks.map(|((topic, remark), count)| format!("{remark}: {count} of {topic}"));
         let flows = self.ledger.flows.values().map(Flow::line).chain(self.others.iter().cloned());
-        let lines = Vec::from_iter(flows.chain(remarks).chain(self.result.halts.values().cloned()));
+        let late = self.result.late.iter();
+        let late = late.map(|(topic, took_ns)| {
+            format!("late messages of {topic}: the last is done after {}", story::seconds(*took_ns))
+        });
+        let lines = Vec::from_iter(flows.chain(remarks).chain(late));
         (!lines.is_empty()).then(|| lines.join("\n"))
     }
 

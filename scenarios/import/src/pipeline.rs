@@ -6,6 +6,8 @@ use crate::write::quoted;
 use crate::{Project, Selection, workload};
 use programs::known_products::{Kind, Protocol};
 use sim::fault::WHERE_IT_HAPPENED;
+use sim::stack::listed_roles;
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
 /// The workload that follows the team's own messages.
@@ -20,11 +22,13 @@ const ABSENT_STORE: &str = "absent-store";
 /// come later in a run.
 type Fault = (&'static str, &'static str, u32, &'static str, String);
 
-/// A broker beside the team's own programs. Its lists have roles.
+/// The team's own programs, and what may carry work between them. Its lists have roles.
 pub(super) struct Pipeline {
     programs: Vec<String>,
     brokers: Vec<String>,
     stores: Vec<String>,
+    /// The brokers and stores that stand in for managed services.
+    managed: Vec<String>,
     /// The programs of which a second copy may run.
     scalable: Vec<String>,
     /// The keys of `[workload]` that the file has.
@@ -39,7 +43,8 @@ impl Pipeline {
             let mut awaited = all.iter().flat_map(|other| &other.deployment.after);
             awaited.any(|(name, how)| *how == Condition::Completed && *name == service.name)
         };
-        let own = Vec::from_iter(all.iter().filter(|service| service.known().is_none() && !is_job(service)));
+        let unknown = all.iter().filter(|service| service.known().is_none() && !is_job(service));
+        let (carriers, own): (Vec<_>, Vec<_>) = unknown.partition(|service| may_carry(service, all));
         let servers = all
             .iter()
             .filter(|service| service.runs_server())
@@ -54,7 +59,6 @@ impl Pipeline {
         let given = |key: &str| {
             project.workload.iter().find(|(name, _)| name == key).map(|(_, value)| value.trim_matches('"'))
         };
-        let is_coded = |one: &Service| !one.mounts.is_empty() || one.recipe.is_some();
         // A cluster's file often has one idle container for its operator.
         let has_code = own.len() > 1 || own.iter().any(|one| is_coded(one) || one.is_shipped());
         // A stock image with a port, such as a broker's console, may stand beside a producer and a consumer.
@@ -76,14 +80,21 @@ impl Pipeline {
             let is_single = one.deployment.replicas == 1 && one.named_volumes.is_empty();
             is_single && one.outer_ports.is_empty() && one.deployment.hostname.is_none()
         };
-        let pipeline = Self {
+        // Two different programs may also hand work over by a table, or through a service that isn't known.
+        let command =
+            |one: &&Service| (one.image.clone(), one.command.concat().replace(char::is_numeric, ""));
+        let has_two = BTreeSet::from_iter(own.iter().filter(|one| is_coded(one)).map(command)).len() > 1;
+        let may_flow = !brokers.is_empty() || has_two || given("client") == Some(CLIENT);
+        let mut pipeline = Self {
+            managed: listed_roles(given("managed").unwrap_or_default()).map(crate::service::role).collect(),
             scalable: own.iter().filter(is_scalable).map(|service| service.role()).collect(),
             programs: own.into_iter().chain(all.iter().filter(is_tool)).map(Service::role).collect(),
             brokers: roles(brokers),
             stores: roles(stores),
             given: project.workload.iter().map(|(key, _)| key.clone()).collect(),
         };
-        let is_whole = !pipeline.brokers.is_empty() && !pipeline.programs.is_empty();
+        pipeline.brokers.extend(carriers.into_iter().map(Service::role));
+        let is_whole = may_flow && !pipeline.programs.is_empty();
         (is_whole && (is_guessed || given("client") == Some(CLIENT))).then_some(pipeline)
     }
 
@@ -117,12 +128,12 @@ impl Pipeline {
             );
         }
         let waits = [(HUNG_STORE, "6s..11s"), (ABSENT_STORE, "1s..3s")];
-        for (first, delay) in waits.into_iter().filter(|_| !self.stores.is_empty()) {
+        for (first, delay) in waits.into_iter().filter(|_| !self.crashable(&self.stores).is_empty()) {
             let _ = write!(
                 text,
                 "\n# A consumer may acknowledge in the background while its work waits.\n[[fault]]\nname = \"crash-at-{first}\"\n\
                  after = {{ fault-start = \"{first}\", delay = \"{delay}\" }}\nfor = \"1s..3s\"\ninject.crash = {}\n",
-                all_of(&self.programs)
+                all_of(&self.crashable(&self.programs))
             );
         }
         text
@@ -130,7 +141,7 @@ impl Pipeline {
 
     fn of_programs(&self) -> Vec<Fault> {
         let here = format!("{{ nodes = [\"{WHERE_IT_HAPPENED}\"] }}");
-        let (brokers, crash) = (all_of(&self.brokers), format!("crash = {here}"));
+        let (brokers, crash) = (all_of(self.carriers()), format!("crash = {here}"));
         let unreachable = format!("cut = {{ from = {here}, to = {brokers}, both-ways = true }}");
         let unanswered = format!("cut = {{ from = {brokers}, to = {here}, both-ways = false }}");
         vec![
@@ -139,7 +150,13 @@ impl Pipeline {
             ("crash-after-commit", "committed", 1, "1s..3s", crash.clone()),
             ("crash-after-acknowledgement", "acknowledged", 1, "1s..3s", crash.clone()),
             ("stop-of-consumer", "delivered", 3, "11s..15s", format!("graceful-stop = {here}")),
-            ("crash-of-a-program", "delivered", 4, "2s..8s", format!("crash = {}", one_of(&self.programs))),
+            (
+                "crash-of-a-program",
+                "delivered",
+                4,
+                "2s..8s",
+                format!("crash = {}", one_of(&self.crashable(&self.programs))),
+            ),
             ("slow-consumer", "written", 3, "8s..50s", format!("pause = {here}")),
             ("late-acknowledgement", "committed", 2, "3s..20s", unreachable),
             ("crash-of-producer", "confirmed", 5, "1s..3s", crash),
@@ -148,14 +165,18 @@ impl Pipeline {
     }
 
     fn of_servers(&self) -> Vec<Fault> {
-        let everyone = all_of(&[&self.programs[..], &self.brokers, &self.stores].concat());
-        let (broker, store) = (one_of(&self.brokers), one_of(&self.stores));
-        let mut faults = vec![
-            ("crash-of-broker", "delivered", 7, "1s..5s", format!("crash = {broker}")),
-            ("power-loss-of-broker", "sent", 9, "1s..5s", format!("power-loss = {broker}")),
-            ("shared-power-loss", "delivered", 9, "1s..3s", format!("power-loss = {everyone}")),
-        ];
-        if !self.stores.is_empty() {
+        let [programs, brokers, stores] =
+            [&self.programs, &self.brokers, &self.stores].map(|roles| self.crashable(roles));
+        let everyone = all_of(&[&programs[..], &brokers, &stores].concat());
+        let (carriers, store, mut faults) = (self.crashable(self.carriers()), one_of(&stores), Vec::new());
+        if !carriers.is_empty() {
+            faults.extend([
+                ("crash-of-broker", "delivered", 7, "1s..5s", format!("crash = {}", one_of(&carriers))),
+                ("power-loss-of-broker", "sent", 9, "1s..5s", format!("power-loss = {}", one_of(&carriers))),
+            ]);
+        }
+        faults.push(("shared-power-loss", "delivered", 9, "1s..3s", format!("power-loss = {everyone}")));
+        if !stores.is_empty() {
             faults.extend([
                 ("crash-of-store", "delivered", 2, "1s..5s", format!("crash = {store}")),
                 ("slow-store", "written", 2, "3s..15s", format!("pause = {store}")),
@@ -163,8 +184,35 @@ impl Pipeline {
                 (ABSENT_STORE, "delivered", 5, "4s", format!("crash = {store}")),
             ]);
         }
+        if self.managed.iter().any(|role| !role.is_empty()) {
+            let (from, to) = (all_of(&programs), one_of(&self.managed));
+            let cut = format!("cut = {{ from = {from}, to = {to}, both-ways = true }}");
+            faults.push(("cut-of-managed-service", "delivered", 7, "3s..20s", cut));
+        }
         faults
     }
+
+    /// The roles through which work most likely passes.
+    fn carriers(&self) -> &[String] {
+        [&self.brokers, &self.stores].into_iter().find(|roles| !roles.is_empty()).unwrap_or(&self.programs)
+    }
+
+    /// Those of `roles` that no provider runs.
+    fn crashable(&self, roles: &[String]) -> Vec<String> {
+        roles.iter().filter(|role| !self.managed.contains(role)).cloned().collect()
+    }
+}
+
+fn is_coded(service: &Service) -> bool {
+    !service.mounts.is_empty() || service.recipe.is_some()
+}
+
+/// Whether `service` is a stock program that needs no other, and for which several of the team's programs wait.
+fn may_carry(service: &Service, all: &[Service]) -> bool {
+    let waits = |other: &&Service| {
+        is_coded(other) && other.deployment.after.iter().any(|(name, _)| *name == service.name)
+    };
+    service.recipe.is_none() && service.deployment.after.is_empty() && all.iter().filter(waits).count() > 1
 }
 
 /// What a command says of a pipeline whose messages it doesn't follow.

@@ -17,7 +17,7 @@ const FILLED: [&str; 4] = ["run", "entrypoint", "setup", "texts"];
 const OF_DOCKER: [&str; 4] = ["container", "restart", "ready", "aliases"];
 /// Keys with names and paths, which are needed before secrets are filled in.
 const NAMES: &str = "address cluster hostname image digest product volumes files folder folders aliases after networks tmpfs shared restart filesystem memory domains \
-    read-only writable stop-signal stand-in answers client adapter exempt target replicas absent caches description rules accept-messages";
+    read-only writable stop-signal stand-in answers client adapter exempt target replicas absent caches description rules accept-messages managed";
 
 /// The scenario file for a place in `folder`.
 pub(super) fn scenario(project: &Project, folder: &Path) -> String {

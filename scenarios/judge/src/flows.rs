@@ -1,62 +1,66 @@
-//! Follows the team's own messages from their producers through the broker to their effects.
+//! Follows the team's own messages from their producers through any carrier to their effects.
 //!
 //! ```text
-//! wire --decode--> messages --time without faults--> flows --faults--> each message's hops and effects --> the law `messages`
+//! wire --decoders, or values alone--> messages --time without faults--> flows --faults--> hops and effects --> the law `messages`
 //! ```
 //!
 //! Each run begins without faults, until its flows are learned. Runs share that time as their [boot](sim::boot). Then the steps of messages trigger the plan's faults, one after
-//! the other. When those are over, the stores are read until each message has its effects, or has had its time.
+//! the other. When those are over, the stores are read until nothing is due.
 
 mod aims;
+mod carried;
+mod filters;
 mod flow;
 mod heard;
 mod learn;
+mod lesson;
 mod names;
+mod numbering;
+mod routes;
 mod sender;
+mod settle;
 mod shelves;
 mod tally;
 mod totals;
 mod trail;
 mod upsets;
+mod whereabouts;
+mod words;
 
-use crate::clock::{now, now_ns};
+use crate::clock::now;
 use crate::observe::Application;
 use aims::Aims;
+use carried::Route;
 use flow::Flow;
-use heard::{Door, Heard, What};
+use heard::{Door, Heard, What, Write};
 use invariants::messages::{
-    ACCEPT, Ledger, POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, TAKE_TURNS, check_accepted,
+    ACCEPT, Ledger, MANAGED, POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, TAKE_TURNS, check_accepted,
 };
-use learn::Lesson;
+use lesson::Lesson;
+use numbering::{Numbering, Numbers};
+use routes::Traffic;
 use sender::{SAMPLE, SAMPLE_TO, Sample};
-use shelves::{Shelves, Writers};
+use shelves::{Shelf, Shelves, Writers};
 use sim::history::Fact;
 use sim::rng::Stream;
 use sim::stack::{Client, Deployment, Task};
 use sim::time::sleep;
 use sim::{control, fault};
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
-use trail::Trail;
+use trail::{Naming, Trail};
 
 /// The longest wait for the first message, and then for the flows.
 const LEARNING_MAX: Duration = Duration::from_secs(60);
 /// The pause between two looks at the stores. It is no multiple of a usual period, so the looks meet a producer at all its moments.
 const PAUSE: Duration = Duration::from_millis(1370);
-const PAUSE_MAX: Duration = Duration::from_secs(10);
-/// The messages of this time after the last fault are owed too, since a fault may have left a program broken.
-const AFTERMATH: Duration = Duration::from_secs(3);
-/// The end of the plan's drain that is left for the last look.
-const LAST_LOOK: Duration = Duration::from_secs(10);
 
 const NO_MESSAGE: &str = "no message flows. Messages can come from a producer in the file that keeps running, from a `sample` \
     message in hogwash.toml, or from recorded requests in `hogwash survive`. To test a broker or store alone, name a `client`. \
     If a program fails at its start, `hogwash events latest --kind note` shows why";
-const SCRIPTS: &str = "Your programs run scripts in Redis. If those keep the queue, only `survive` can judge it, by the requests \
-    that queue jobs";
 
 /// The pause between two looks at the [`Phase`].
 const POLL: Duration = Duration::from_millis(100);
@@ -88,6 +92,18 @@ struct Follower {
     own_sends: u64,
     /// The law's ledger, which has heard what the history has. It says whether to wait longer.
     ledger: Ledger,
+    /// Whether values are looked for in mere bytes.
+    wants_bytes: Rc<Cell<bool>>,
+    /// The words that have passed the network without faults, if a flow is followed by its values.
+    vocabulary: BTreeSet<Rc<str>>,
+    /// The roles that claim entries of streams, and those that run scripts in Redis.
+    claimants: BTreeSet<String>,
+    scripters: BTreeSet<String>,
+    /// The number of writes that have failed.
+    errors: u64,
+    numbers: Numbers,
+    /// Whether no further work is to enter.
+    is_resting: bool,
 }
 
 /// Checks the settings about messages. Another workload would ignore them.
@@ -97,7 +113,8 @@ struct Follower {
 pub fn check(deployment: &Deployment) -> Result<(), String> {
     let are_followed = deployment.workload().work == sim::description::Work::Flows;
     let is_set = |name: &&str| !["", "false"].contains(&deployment.setting(name));
-    let names = [ACCEPT, SAMPLE, SAMPLE_TO, POISON, REFUSE_WRITES, SECOND_CONSUMER, SCALABLE, TAKE_TURNS];
+    let names =
+        [ACCEPT, SAMPLE, SAMPLE_TO, POISON, REFUSE_WRITES, SECOND_CONSUMER, SCALABLE, TAKE_TURNS, MANAGED];
     if let Some(name) = names.into_iter().find(is_set).filter(|_| !are_followed) {
         return Err(format!("`{name}` needs `client = \"messages\"`"));
     }
@@ -147,7 +164,7 @@ async fn run(deployment: Arc<Deployment>, ready: Task) {
     upsets::hold_back_seconds(&application);
     let sample = Sample::of(&deployment).ok().flatten();
     let follower = Rc::new(RefCell::new(Follower {
-        trail: Trail::new(&deployment, BTreeMap::new()),
+        trail: Trail::new(&deployment, BTreeMap::new(), Vec::new()),
         deployment: deployment.clone(),
         writers: Writers::default(),
         backlog: Some(Vec::new()),
@@ -155,9 +172,16 @@ async fn run(deployment: Arc<Deployment>, ready: Task) {
         doors: Vec::new(),
         own_sends: 0,
         ledger: Ledger::default(),
+        wants_bytes: Rc::new(Cell::new(true)),
+        vocabulary: BTreeSet::new(),
+        claimants: BTreeSet::new(),
+        scripters: BTreeSet::new(),
+        errors: 0,
+        numbers: Numbers::default(),
+        is_resting: false,
     }));
-    let listening = follower.clone();
-    heard::listen(&application.wire, move |heard| listening.borrow_mut().hear(heard));
+    let (listening, wants_bytes) = (follower.clone(), follower.borrow().wants_bytes.clone());
+    heard::listen(&application.wire, wants_bytes, move |heard| listening.borrow_mut().hear(heard));
     ready.await;
     if let Some((sample, node)) = sample.zip(control::current()) {
         control::spawn(node, sample.send(follower.clone()));
@@ -174,7 +198,7 @@ async fn run(deployment: Arc<Deployment>, ready: Task) {
     }
     control::end_load();
     if !lesson.flows.is_empty() {
-        settle(&follower, &mut shelves, &lesson.flows, totals).await;
+        settle::settle(&follower, &mut shelves, &lesson.flows, totals).await;
     }
 }
 
@@ -242,9 +266,11 @@ fn stream(deployment: &Deployment, name: &str) -> Stream {
 /// Watches the system until two looks show the same flows, or a fault begins.
 async fn learn(follower: &RefCell<Follower>, shelves: &mut Shelves) -> Lesson {
     let (begun, mut lesson, mut looks) = (now(), Lesson::default(), Vec::new());
+    let (mut numbering, mut first) = (Numbering::default(), None);
     loop {
+        numbering.tend(follower, shelves).await;
         sleep(PAUSE).await;
-        let first = follower.borrow().trail.messages.first().map(|first| Duration::from_nanos(first.sent_ns));
+        first = first.or_else(|| follower.borrow().first_send());
         let is_late = now() >= first.unwrap_or(begun) + LEARNING_MAX || fault::are_over();
         if first.is_some() {
             linux::stacks::want_dumps();
@@ -256,9 +282,13 @@ async fn learn(follower: &RefCell<Follower>, shelves: &mut Shelves) -> Lesson {
         match look {
             Some(Ok(look)) => {
                 looks.push(totals::Reading::of(&look));
-                let follower = follower.borrow();
-                let earlier = std::mem::replace(&mut lesson, Lesson::of(&follower, &look, &looks));
-                if lesson.confirms(&earlier) {
+                let follower = &mut *follower.borrow_mut();
+                let earlier = std::mem::replace(&mut lesson, Lesson::of(follower, &look, &looks));
+                let routes = Traffic::of(follower).routes(&look, &lesson.flows);
+                if routes != follower.trail.carriers.routes && !is_late {
+                    follower.retrace(BTreeMap::new(), routes);
+                    lesson = Lesson::default();
+                } else if lesson.confirms(&earlier) {
                     return lesson;
                 }
             }
@@ -272,55 +302,13 @@ async fn learn(follower: &RefCell<Follower>, shelves: &mut Shelves) -> Lesson {
     if lesson.flows.is_empty() && lesson.unfollowed.is_empty() {
         let unread =
             shelves.unread_links().map(|links| format!(". These connections can't be read: {links}"));
-        let runs_script = |heard: &Heard| matches!(&heard.what, What::Write(write) if write.is_script);
         lesson = Lesson::without_flows(match fault::have_begun() {
             true => "a fault began before the flows were learned: begin it later, or `after` a `message`"
                 .to_owned(),
-            false if follower.borrow().backlog.iter().flatten().any(runs_script) => {
-                format!("{NO_MESSAGE}. {SCRIPTS}")
-            }
             false => format!("{NO_MESSAGE}{}", unread.unwrap_or_default()),
         });
     }
     lesson
-}
-
-/// Reads the stores until no owed effect is missing or the time is up, and records what is there.
-async fn settle(
-    follower: &RefCell<Follower>,
-    shelves: &mut Shelves,
-    flows: &[Flow],
-    mut totals: totals::Best,
-) {
-    let deployment = follower.borrow().deployment.clone();
-    let drain = Duration::from_nanos(deployment.plan().map_or(0, |plan| plan.drain_ns));
-    let (whole, mut pause) = (AFTERMATH + crate::settings::within(&deployment), PAUSE);
-    let (end, limit) = (now() + whole, now() + whole.min(drain.saturating_sub(LAST_LOOK)));
-    sleep(AFTERMATH.min(limit - now())).await;
-    let owed_ns = now_ns();
-    loop {
-        sleep(pause.min(limit.saturating_sub(now()))).await;
-        pause = (pause * 3 / 2).min(PAUSE_MAX);
-        let look = shelves.look(follower).await;
-        let follower = &mut *follower.borrow_mut();
-        let facts = match look {
-            Ok(look) => {
-                let mut facts = tally::all(&follower.trail, flows, &look, owed_ns);
-                facts.extend(totals.add(follower, flows, &look));
-                if now() < limit && facts.iter().any(|fact| follower.ledger.waits_for(fact)) {
-                    continue;
-                }
-                facts
-            }
-            Err(_) if now() < limit => continue,
-            Err(reason) => vec![Fact::Unfollowed { topic: String::new(), reason }],
-        };
-        follower.trail.stop();
-        return facts
-            .into_iter()
-            .chain([Fact::Tallied { is_final: now() >= end }])
-            .for_each(sim::node::record);
-    }
 }
 
 impl Follower {
@@ -331,16 +319,53 @@ impl Follower {
             self.doors.retain(|known| way(known) != way(door));
             self.doors.push(door.clone());
         }
+        match &heard.what {
+            What::Error => self.errors += 1,
+            What::Claim => drop(self.claimants.insert(self.trail.role(heard.client).to_owned())),
+            What::Write(write) if write.is_script => {
+                drop(self.scripters.insert(self.trail.role(heard.client).to_owned()))
+            }
+            _ => {}
+        }
         self.writers.hear(&self.trail, &heard);
-        self.trail.hear(&heard);
+        let steps = self.trail.hear(&heard);
         let facts = self.trail.take_facts();
         match &mut self.backlog {
             Some(backlog) => backlog.push(heard),
             None => {
                 facts.into_iter().for_each(|fact| self.tell(fact));
-                self.aims.hear(self.trail.role(heard.client), &heard);
+                let own = Some(&heard).filter(|_| steps.is_empty());
+                own.into_iter().chain(&steps).for_each(|step| self.aims.hear(&self.trail, step));
             }
         }
+    }
+
+    /// When the first message was sent, or the first value that has gone on to another program.
+    fn first_send(&self) -> Option<Duration> {
+        self.trail
+            .messages
+            .first()
+            .map(|first| first.sent_ns)
+            .or_else(|| Traffic::of(self).first_ns())
+            .map(Duration::from_nanos)
+    }
+
+    /// The writes to `shelf` before the flows are learned, by the roles that are `such`.
+    fn writes<'a>(&'a self, shelf: &Shelf, such: impl Fn(&str) -> bool) -> impl Iterator<Item = &'a Write> {
+        self.backlog.iter().flatten().filter_map(move |heard| match &heard.what {
+            What::Write(write)
+                if Some(&write.object) == shelf.object.as_ref() && such(self.trail.role(heard.client)) =>
+            {
+                Some(&**write)
+            }
+            _ => None,
+        })
+    }
+
+    /// Follows all that was heard once more, now that more is known.
+    fn retrace(&mut self, flows: BTreeMap<String, Naming>, routes: Vec<Route>) {
+        self.trail = Trail::new(&self.deployment, flows, routes);
+        self.backlog.iter().flatten().for_each(|heard| drop(self.trail.hear(heard)));
     }
 
     /// The doors that are `such`, of the team's programs. Brokers have ports and logins of their own for each other.
@@ -353,8 +378,11 @@ impl Follower {
     fn begin(&mut self, lesson: &Lesson) {
         lesson.facts().into_iter().for_each(|fact| self.tell(fact));
         let ids = lesson.flows.iter().map(|flow| (flow.topic.clone(), flow.naming.clone()));
-        self.trail = Trail::new(&self.deployment, ids.collect());
-        self.backlog.take().into_iter().flatten().for_each(|heard| self.trail.hear(&heard));
+        self.retrace(ids.collect(), self.trail.carriers.routes.clone());
+        self.wants_bytes.set(!self.trail.carriers.routes.is_empty());
+        let backlog = self.backlog.take().filter(|_| self.wants_bytes.get());
+        let passages = backlog.iter().flatten().filter_map(Heard::passage);
+        self.vocabulary = passages.flat_map(|passage| &passage.words().labels).cloned().collect();
         self.trail.take_facts().into_iter().for_each(|fact| self.tell(fact));
     }
 

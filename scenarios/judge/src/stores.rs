@@ -162,6 +162,21 @@ pub(crate) type Snapshot = BTreeMap<String, Rc<Table>>;
 
 type Pending<'a, T> = LocalBoxFuture<'a, Result<T, String>>;
 
+/// What gives a table its serial IDs.
+pub(crate) struct Sequence {
+    /// The place of its database among the stores, and its name there.
+    store: usize,
+    name: String,
+    /// The last number that it has given, as far as that is known.
+    pub(crate) last: u64,
+}
+
+impl Sequence {
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        (self.store, &self.name) == (other.store, &other.name)
+    }
+}
+
 /// One database of one server.
 trait Store {
     /// Its tables. With `is_anew`, it also looks for new ones.
@@ -170,6 +185,14 @@ trait Store {
     fn restore<'a>(&'a mut self, now: &'a Snapshot, wanted: &'a Snapshot) -> Pending<'a, ()>;
     /// Lets later reads add triggers to large tables.
     fn watch_large_tables(&mut self) {}
+    /// The name and the last number of each sequence that has room for 31 bits.
+    fn sequences(&mut self) -> Pending<'_, Vec<(String, u64)>> {
+        Box::pin(async { Ok(Vec::new()) })
+    }
+    /// Lets one of them go on from `number`.
+    fn restart<'a>(&'a mut self, _sequence: &'a str, _number: u64) -> Pending<'a, ()> {
+        Box::pin(async { Ok(()) })
+    }
 }
 
 /// The stores of a run.
@@ -244,6 +267,22 @@ impl Stores {
             (table.caveat, table.lifetime) = (Some(CACHED), None);
         }
         Ok(snapshot)
+    }
+
+    /// Those of the databases that answer.
+    pub(crate) async fn sequences(&mut self) -> Vec<Sequence> {
+        let mut all = Vec::new();
+        for (index, (_, store)) in self.all.iter_mut().enumerate() {
+            let own = store.sequences().await.unwrap_or_default();
+            all.extend(own.into_iter().map(|(name, last)| Sequence { store: index, name, last }));
+        }
+        all
+    }
+
+    /// Lets `sequence` go on from `number`.
+    pub(crate) async fn restart(&mut self, sequence: &Sequence, number: u64) -> Result<(), String> {
+        let (_, store) = self.all.get_mut(sequence.store).ok_or("its database can't be read")?;
+        store.restart(&sequence.name, number).await
     }
 
     /// Call this after the migrations, which triggers would break.

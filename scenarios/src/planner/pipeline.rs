@@ -2,7 +2,7 @@
 
 use crate::scope::{FaultClass, Scope};
 use crate::stratified;
-use invariants::messages::{AUTO, POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, TAKE_TURNS, second_of};
+use invariants::messages::{POISON, REFUSE_WRITES, SCALABLE, SECOND_CONSUMER, TAKE_TURNS, second_of};
 use sim::boot::{BOOT, LATE, SEED, SHARED_SEED};
 use sim::description::{Work, Workload};
 use sim::fault::{Cause, Fault, Trigger, message};
@@ -57,7 +57,7 @@ fn take_turn(plan: &mut Plan, is_scalable: bool) {
     });
     // A seed costs a minute with a large broker, and these show much, so they come first.
     let troubles: &[_] = match seed % ROUND as u64 {
-        0 => &[(REFUSE_WRITES, "true"), (POISON, AUTO)],
+        0 => &[(REFUSE_WRITES, "true"), (POISON, "true")],
         1 if is_scalable => &[(SECOND_CONSUMER, "true")],
         _ => &[],
     };

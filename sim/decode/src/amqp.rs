@@ -16,6 +16,8 @@ use messages::{Messages, Mode};
 use properties::Properties;
 use std::collections::BTreeMap;
 
+/// How often a quorum queue of RabbitMQ 4 delivers a message again by default.
+const DELIVERY_LIMIT: u64 = 20;
 const HEADER: &[u8] = b"AMQP\0\0\x09\x01";
 const CONNECTION: u64 = 10;
 const CHANNEL: u64 = 20;
@@ -137,8 +139,14 @@ impl Channel {
         match method {
             (QUEUE, 10) => {
                 let (_, queue, _) = (fields.bytes(2)?, lossy(fields.counted(1)?), fields.byte()?);
-                if properties::has_argument(Fields(fields.counted(4)?), "x-dead-letter-exchange") {
-                    remember(&mut out.context.shared().dead_lettering, queue, ());
+                let arguments = properties::arguments(Fields(fields.counted(4)?));
+                if arguments.iter().any(|(name, _)| name == "x-dead-letter-exchange") {
+                    let limit = properties::number(&arguments, "x-delivery-limit");
+                    remember(
+                        &mut out.context.shared().dead_lettering,
+                        queue,
+                        limit.unwrap_or(DELIVERY_LIMIT),
+                    );
                 }
             }
             (BASIC, 20) => {

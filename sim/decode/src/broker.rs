@@ -27,6 +27,8 @@ pub enum Event {
     Delivered(Delivered),
     /// A client says what has become of delivered messages.
     Settled(Settled),
+    /// The broker answers that the acknowledgement of the message at this place has settled nothing.
+    Ignored(Place),
     /// The broker has committed the transaction with this number.
     Committed(u64),
     /// The transaction with this number has ended without effect.
@@ -171,6 +173,6 @@ pub enum Outcome {
     Requeued,
     /// It is given up. The broker drops it, unless a policy says otherwise.
     Rejected,
-    /// It is given up, and a client has declared its queue with a dead-letter exchange.
+    /// It is given up or has used up its deliveries, and a client has declared its queue with a dead-letter exchange.
     DeadLettered,
 }

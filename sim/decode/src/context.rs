@@ -16,8 +16,8 @@ pub(crate) struct Shared {
     numbers: u64,
     pub(crate) kafka: kafka::Cluster,
     pub(crate) consumers: nats::Consumers,
-    /// The queues of AMQP that have a dead-letter exchange.
-    pub(crate) dead_lettering: BTreeMap<String, ()>,
+    /// The queues of AMQP that have a dead-letter exchange, each with its delivery limit.
+    pub(crate) dead_lettering: BTreeMap<String, u64>,
     pub(crate) taken: redis::Taken,
 }
 
@@ -38,11 +38,6 @@ impl Context {
     /// A decoder for one more connection.
     pub fn decoder(&self) -> Decoder {
         Decoder { out: Output { context: self.clone(), ..Output::default() }, ..Decoder::default() }
-    }
-
-    /// Whether a client has declared a queue of AMQP with a dead-letter exchange.
-    pub fn has_dead_letter_exchange(&self) -> bool {
-        !self.shared().dead_lettering.is_empty()
     }
 
     pub(crate) fn shared(&self) -> MutexGuard<'_, Shared> {

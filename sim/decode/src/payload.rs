@@ -17,7 +17,7 @@ const MAX_LENGTH: usize = 1024;
 /// Most encodings or messages of Protobuf within each other.
 const MAX_DEPTH: usize = 6;
 
-/// A text or a number in a message.
+/// A text, a number or a truth value in a message.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Value {
     /// Where it is, in words that stay the same from message to message: `items[].sku` in JSON, `field 2.field 1` in
@@ -141,7 +141,8 @@ impl Found {
             }
             Json::String(text) => self.text(path, text, depth),
             Json::Number(number) => self.add(path, number),
-            Json::Bool(_) | Json::Null => {}
+            Json::Bool(flag) => self.add(path, flag),
+            Json::Null => {}
         }
     }
 

@@ -71,7 +71,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting::choice(
         "workload.poison-messages",
-        "for `messages`: whether damaged copies of a real message follow the faults; `auto`: they do, and a consumer that ends at one only warns if it has no place to set that aside",
+        "for `messages`: whether damaged copies of a real message follow the faults; `auto` means `true`",
         &["false", "true", "auto"],
     ),
     Setting {
@@ -97,8 +97,12 @@ pub const SETTINGS: &[Setting] = &[
         "for `messages`: the roles of which a second copy may run, separated by commas",
     ),
     text(
+        "workload.managed",
+        "for `messages`: the services of a compose file that stand in for managed ones, separated by commas; faults cut them off, and never crash them",
+    ),
+    text(
         "workload.accept-messages",
-        "for `messages`: what is no failure, such as `doubled orders, broker-loss clicks`; the words are `doubled`, `lost`, `unconfirmed`, `broker-loss` and `unjudged`",
+        "for `messages`: what is no failure, such as `doubled orders, broker-loss clicks`; the words are `doubled`, `lost`, `unconfirmed`, `broker-loss`, `handover`, `halts` and `unjudged`",
     ),
     Setting {
         name: "workload.explore-requests",

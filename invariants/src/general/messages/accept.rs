@@ -14,15 +14,21 @@ pub(super) enum Harm {
     /// A message that was sent without asking for a confirmation never arrives.
     Unconfirmed,
     BrokerLoss,
-    /// Any message without its effect, which includes the two above.
+    /// A consumer ends between two calls with which its framework takes a message.
+    Handover,
+    /// A consumer stops at poison, and the other messages wait.
+    Halts,
+    /// Any message without its effect, which includes the four above.
     Lost,
     Unjudged,
 }
 
-const WORDS: [(&str, Harm); 5] = [
+const WORDS: [(&str, Harm); 7] = [
     ("doubled", Harm::Doubled),
     ("unconfirmed", Harm::Unconfirmed),
     ("broker-loss", Harm::BrokerLoss),
+    ("handover", Harm::Handover),
+    ("halts", Harm::Halts),
     ("lost", Harm::Lost),
     ("unjudged", Harm::Unjudged),
 ];
@@ -30,7 +36,11 @@ const WORDS: [(&str, Harm); 5] = [
 impl Harm {
     /// What is said of the messages for which it is accepted.
     pub(super) fn remark(self) -> &'static str {
-        if self == Self::Doubled { "doubled messages, as accepted" } else { "lost messages, as accepted" }
+        match self {
+            Self::Doubled => "doubled messages, as accepted",
+            Self::Halts => "messages that wait behind poison, as accepted",
+            _ => "lost messages, as accepted",
+        }
     }
 }
 
@@ -83,7 +93,7 @@ impl Accepted {
     }
 
     pub(super) fn has(&self, harm: Harm, topic: &str) -> bool {
-        let is_loss = matches!(harm, Harm::Unconfirmed | Harm::BrokerLoss);
+        let is_loss = matches!(harm, Harm::Unconfirmed | Harm::BrokerLoss | Harm::Handover | Harm::Halts);
         let covers = |own: Harm| own == harm || is_loss && own == Harm::Lost;
         self.harms.iter().any(|(own, name)| covers(*own) && self.is_same(name, topic))
             || harm == Harm::Unjudged

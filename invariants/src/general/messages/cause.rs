@@ -2,20 +2,17 @@
 
 use super::accept::Harm;
 use super::ledger::{Effect, Flow, Ledger, Message, Step};
-use super::settings::{SCALABLE, first_of};
+use super::troubles::{Exit, Fault, Troubles};
 use crate::tolerances::{IN_FLIGHT_NS, SERVED_WITHIN_NS};
-use sim::history::{Channel, Down, Event, Fact, Hop, NodeIndex, Upset};
-use sim::plan::{CLIENT_ROLE, Plan};
-use sim::stack::listed_roles;
-use std::cell::OnceCell;
-use std::collections::BTreeMap;
+use sim::history::{Channel, Down, Hop};
+use sim::plan::CLIENT_ROLE;
 
 pub(super) const SENDS: &[Hop] = &[Hop::Sent, Hop::SentUnconfirmed, Hop::Poison];
 const DELIVERIES: &[Hop] = &[Hop::Delivered, Hop::Taken];
-/// The hops that show that a consumer has got as far as a message.
-const PROGRESS: &[Hop] = &[Hop::Taken, Hop::Committed, Hop::Acknowledged];
 /// With this many deliveries, a message is being retried.
 const RETRIES_LEAST: usize = 3;
+/// The last time of a run, in which a backlog shows whether it shrinks.
+const TREND_NS: u64 = 3 * SERVED_WITHIN_NS;
 
 /// What the lack of an effect means.
 pub(super) enum Loss {
@@ -33,6 +30,18 @@ pub(super) enum Cause {
     Acknowledged(String),
     /// The consumer has taken it, and the broker expects no acknowledgement.
     Taken(String),
+    /// The consumer has ended while it worked on it, and it never came back.
+    Interrupted(String),
+    /// The consumer has ended after its framework's first call for it, and before the second.
+    Handover(String),
+    /// The consumer has got it through a carrier that isn't decoded, has gone on without its effect, and it never came back.
+    Dropped(String),
+    /// It has its effect, although its producer has aborted it.
+    Aborted,
+    /// It has its effects, and the broker still waits for this consumer's acknowledgement.
+    Unacknowledged(String),
+    /// In the end, so many messages arrive while the consumer gets past so many.
+    Behind(usize, usize),
     Rejected(String),
     /// The store has confirmed the write, and gone down.
     Store(String),
@@ -68,8 +77,6 @@ pub(super) struct Poison {
     from_ns: u64,
     /// Whether the consumer has got such poison more than once.
     is_repeated: bool,
-    /// Whether the consumer has ended by itself since it last got any.
-    pub(super) ends_consumer: bool,
 }
 
 pub(super) enum Doubler {
@@ -85,7 +92,14 @@ impl Cause {
     /// Equal for equal bugs.
     pub(super) fn word(&self) -> &'static str {
         match self {
-            Self::Acknowledged(_) | Self::Taken(_) | Self::Rejected(_) => "lost by the consumer",
+            Self::Acknowledged(_) | Self::Taken(_) | Self::Rejected(_) | Self::Dropped(_) => {
+                "lost by the consumer"
+            }
+            Self::Interrupted(_) => "lost when the consumer ended",
+            Self::Handover(_) => "lost at the handover",
+            Self::Aborted => "done although it was aborted",
+            Self::Unacknowledged(_) => "never acknowledged",
+            Self::Behind(..) => "stuck in a growing backlog",
             Self::Store(_) => "lost by the store",
             Self::Broker(_) => "lost by the broker",
             Self::Rewound(..) => "skipped after a loss by the broker",
@@ -104,7 +118,9 @@ impl Cause {
 
     pub(super) fn harm(&self) -> Harm {
         match self {
-            Self::Doubled(_) => Harm::Doubled,
+            Self::Doubled(_) | Self::Aborted => Harm::Doubled,
+            Self::Handover(_) => Harm::Handover,
+            Self::Halted(Some(_)) => Harm::Halts,
             Self::Broker(_) | Self::Rewound(..) => Harm::BrokerLoss,
             Self::Unconfirmed(_) => Harm::Unconfirmed,
             _ => Harm::Lost,
@@ -112,150 +128,7 @@ impl Cause {
     }
 }
 
-pub(super) struct Fault {
-    /// Such as `crash of db-1`.
-    pub(super) what: String,
-    /// The nodes whose memory it takes.
-    pressed: Vec<String>,
-    pub(super) from_ns: u64,
-    pub(super) to_ns: u64,
-}
-
-pub(super) struct Exit {
-    pub(super) node: String,
-    pub(super) cause: Down,
-    pub(super) at_ns: u64,
-}
-
-/// By topic and role, the number and time of each hop that shows progress with a newer message than all before.
-type Progress = BTreeMap<(String, String), Vec<(u64, u64)>>;
-
-/// The faults and exits of a run.
-pub(super) struct Troubles {
-    /// The name and role of each node.
-    nodes: Vec<(String, String)>,
-    kinds: Vec<&'static str>,
-    /// By their index in the plan, or else by their kind.
-    pub(super) faults: BTreeMap<Result<u32, Upset>, Fault>,
-    pub(super) exits: Vec<Exit>,
-    progress: OnceCell<Progress>,
-}
-
 impl Troubles {
-    pub(super) fn new(plan: &Plan) -> Self {
-        let scalable = plan.settings.get(SCALABLE).map_or("", String::as_str);
-        let nodes = plan
-            .nodes
-            .iter()
-            .map(|node| (node.name.clone(), first_of(&node.role, scalable).to_owned()))
-            .collect();
-        let kinds = plan.faults.iter().map(|fault| fault.inject.kind().word).collect();
-        Self { nodes, kinds, faults: BTreeMap::new(), exits: Vec::new(), progress: OnceCell::new() }
-    }
-
-    pub(super) fn observe(&mut self, event: &Event) {
-        let name = |node: &NodeIndex| self.nodes.get(node.0 as usize).map(|(name, _)| name.clone());
-        match &event.fact {
-            Fact::FaultStart { fault, nodes } => {
-                let kind = self.kinds.get(*fault as usize).copied().unwrap_or("fault");
-                let nodes = Vec::from_iter(nodes.iter().filter_map(name));
-                let what = format!("{kind} of {}", nodes.join(", "));
-                let pressed = if kind == "memory-pressure" { nodes } else { Vec::new() };
-                self.faults
-                    .insert(Ok(*fault), Fault { what, pressed, from_ns: event.at_ns, to_ns: u64::MAX });
-            }
-            Fact::FaultEnd { fault } => {
-                _ = self.faults.entry(Ok(*fault)).and_modify(|fault| fault.to_ns = event.at_ns)
-            }
-            Fact::Upset { trouble, party, is_over: false } => {
-                let what = match trouble {
-                    Upset::SecondConsumer => format!("{party} joins"),
-                    _ => format!("stores and services refuse the writes of {party}"),
-                };
-                self.faults.insert(
-                    Err(*trouble),
-                    Fault { what, pressed: Vec::new(), from_ns: event.at_ns, to_ns: u64::MAX },
-                );
-            }
-            Fact::Upset { trouble, .. } => {
-                _ = self.faults.entry(Err(*trouble)).and_modify(|fault| fault.to_ns = event.at_ns)
-            }
-            Fact::Exit { cause } => {
-                let exit = name(&event.node).map(|node| Exit { node, cause: *cause, at_ns: event.at_ns });
-                self.exits.extend(exit);
-            }
-            _ => {}
-        }
-    }
-
-    pub(super) fn has_faults(&self) -> bool {
-        !self.faults.is_empty()
-    }
-
-    fn role(&self, node: &str) -> &str {
-        self.nodes.iter().find(|(name, _)| name == node).map_or("", |(_, role)| role)
-    }
-
-    fn is_of(&self, roles: &str, node: &str) -> bool {
-        listed_roles(roles).any(|role| role == self.role(node))
-    }
-
-    /// The first exit of one of `roles` between two times.
-    fn exit(&self, roles: &str, from_ns: u64, to_ns: u64) -> Option<&Exit> {
-        self.exits
-            .iter()
-            .find(|exit| (from_ns..=to_ns).contains(&exit.at_ns) && self.is_of(roles, &exit.node))
-    }
-
-    /// Whether a fault or an exit may have affected what happened between two times.
-    fn explains(&self, from_ns: u64, to_ns: u64) -> bool {
-        let faults = self.faults.values().map(|fault| (fault.from_ns, fault.to_ns));
-        let mut all = faults.chain(self.exits.iter().map(|exit| (exit.at_ns, exit.at_ns)));
-        all.any(|(begun_ns, ended_ns)| {
-            begun_ns <= to_ns && from_ns <= ended_ns.saturating_add(SERVED_WITHIN_NS)
-        })
-    }
-
-    /// The steps of `message` at the consumers of `effect`.
-    fn at_consumer<'a>(
-        &'a self,
-        message: &'a Message,
-        effect: &'a Effect,
-        hops: &'a [Hop],
-    ) -> impl DoubleEndedIterator<Item = &'a Step> {
-        message.steps(hops).filter(|step| self.is_of(&effect.consumer, &step.party))
-    }
-
-    /// When the consumers of `effect` got past `message`, which the broker has at this `rank`, and when they last got further at all.
-    fn progress(
-        &self,
-        ledger: &Ledger,
-        (message, rank): (&Message, u64),
-        effect: &Effect,
-    ) -> (Option<u64>, u64) {
-        let all = self.progress.get_or_init(|| {
-            let mut all = Progress::new();
-            for one in ledger.messages.values() {
-                for step in one.steps(PROGRESS) {
-                    let own = all.entry((one.topic.clone(), self.role(&step.party).to_owned())).or_default();
-                    own.extend(
-                        own.last()
-                            .is_none_or(|(last, _)| *last < one.number)
-                            .then_some((one.number, step.at_ns)),
-                    );
-                }
-            }
-            all
-        });
-        let own = || {
-            listed_roles(&effect.consumer)
-                .filter_map(|role| all.get(&(message.topic.clone(), role.to_owned())))
-        };
-        let next =
-            |own: &Vec<(u64, u64)>| Some(own.get(own.partition_point(|(number, _)| *number <= rank))?.1);
-        (own().filter_map(next).min(), own().filter_map(|own| Some(own.last()?.1)).max().unwrap_or(0))
-    }
-
     pub(super) fn doubler(&self, message: &Message, effect: &Effect) -> Doubler {
         let deliveries = Vec::from_iter(self.at_consumer(message, effect, DELIVERIES));
         let sends = Vec::from_iter(message.steps(SENDS));
@@ -283,18 +156,21 @@ impl Troubles {
         let Some(sent) = message.last(SENDS).filter(|_| !message.has(&[Hop::Poison])) else {
             return Loss::NotOwed;
         };
+        if flow.channel == Channel::Carried && !flow.may_owe(message) {
+            return self.unanswered(ledger, message, sent);
+        }
         let deliveries = Vec::from_iter(self.at_consumer(message, effect, DELIVERIES));
         // A dead letter may return for another attempt.
         let stays = |aside: &&Step| deliveries.last().is_none_or(|last| last.at_ns <= aside.at_ns);
         if let Some(aside) = message.last(&[Hop::SetAside]).filter(stays) {
-            let last_ns =
-                message.steps.iter().filter(|step| step.hop != Hop::SetAside).map(|step| step.at_ns).max();
-            return match self.explains(sent.at_ns, last_ns.unwrap_or(sent.at_ns)) {
+            // A step may trigger the fault that then fails its work.
+            let last_ns = message.times().max().unwrap_or(sent.at_ns) + IN_FLIGHT_NS;
+            return match self.explains(sent.at_ns, last_ns) {
                 true => Loss::Remark("messages that were set aside during faults"),
                 false => Loss::Failure(Cause::SetAside(aside.place.clone())),
             };
         }
-        if let Some(cause) = self.dropper(effect, message, now_ns) {
+        if let Some(cause) = self.dropper(ledger, case, now_ns) {
             return Loss::Failure(cause);
         }
         let kept_ns = message.last(&[Hop::Confirmed]).unwrap_or(sent).at_ns;
@@ -312,6 +188,7 @@ impl Troubles {
             }
         }
         let broker = passed_ns.and_then(|passed_ns| self.exit(&flow.broker, kept_ns, passed_ns));
+        let broker = broker.filter(|_| flow.channel != Channel::Carried || !message.has(&[Hop::Left]));
         // A broker may deliver a message before it has stored and confirmed it.
         let is_gone = broker.is_some_and(|exit| deliveries.iter().all(|step| step.at_ns <= exit.at_ns));
         if is_gone && sent.hop == Hop::Sent && !message.has(&[Hop::Confirmed]) {
@@ -320,8 +197,6 @@ impl Troubles {
         if let Some(earlier) = self.original(ledger, flow, message).filter(|_| deliveries.is_empty()) {
             return Loss::Failure(Cause::Deduplicated(earlier.name.clone()));
         }
-        // These keep what they have delivered until the consumer asks for it again.
-        let waits_for_claim = matches!(flow.channel, Channel::Stream | Channel::List);
         let is_moving = progress_ns + SERVED_WITHIN_NS > now_ns;
         let may_block = |poison: &Poison| passed_ns.is_none_or(|passed_ns| passed_ns >= poison.from_ns);
         let mut poison = self.open_poison(ledger, effect).filter(may_block);
@@ -330,14 +205,33 @@ impl Troubles {
             return Loss::Failure(Cause::Halted(Some(poison)));
         }
         if passed_ns.is_none() && is_moving {
-            return Loss::Backlog;
+            return self.backlog(ledger, case, now_ns);
         }
         if let Some(exit) = self.rewinding(ledger, case).filter(|_| deliveries.is_empty()) {
             return Loss::Failure(Cause::Rewound(exit.node.clone(), exit.at_ns));
         }
-        Loss::Failure(match (deliveries.last(), broker) {
+        let cause = self.stranded(ledger, case, (passed_ns, broker), now_ns);
+        let is_behind_poison = matches!(cause, Cause::Skipped) && flow.channel == Channel::Topic;
+        Loss::Failure(poison.filter(|_| is_behind_poison).map_or(cause, |poison| Cause::Halted(Some(poison))))
+    }
+
+    /// Why a message that nobody has finished got no further. Its consumers got past it at `passed_ns`, and the `broker` may have
+    /// ended before that.
+    fn stranded(
+        &self,
+        ledger: &Ledger,
+        case @ (flow, effect, message): (&Flow, &Effect, &Message),
+        (passed_ns, broker): (Option<u64>, Option<&Exit>),
+        now_ns: u64,
+    ) -> Cause {
+        let deliveries = Vec::from_iter(self.at_consumer(message, effect, DELIVERIES));
+        let sent_ns = message.last(SENDS).map_or(0, |sent| sent.at_ns);
+        let is_carried = flow.channel == Channel::Carried;
+        // These keep what they have delivered until the consumer asks for it again.
+        let waits_for_claim = matches!(flow.channel, Channel::Stream | Channel::List);
+        match (deliveries.last(), broker) {
             (Some(last), _) if deliveries.len() >= RETRIES_LEAST => {
-                let is_over = passed_ns.is_some() && last.at_ns < sent.at_ns.midpoint(now_ns);
+                let is_over = passed_ns.is_some() && last.at_ns < sent_ns.midpoint(now_ns);
                 (if is_over { Cause::GivenUp } else { Cause::Retried })(last.party.clone(), deliveries.len())
             }
             // A client of a log fetches ahead, and so a delivery there shows no work.
@@ -345,11 +239,59 @@ impl Troubles {
                 Cause::Held(last.party.clone())
             }
             _ if passed_ns.is_none() => Cause::Halted(None),
+            (Some(last), None) if is_carried && self.is_interrupted(ledger, case, last) => {
+                Cause::Interrupted(last.party.clone())
+            }
+            (Some(last), None) if is_carried => Cause::Dropped(last.party.clone()),
             (Some(last), broker) if broker.is_none() || waits_for_claim => Cause::Pending(last.party.clone()),
             (_, Some(exit)) => Cause::Broker(exit.node.clone()),
-            _ if poison.is_some() && flow.channel == Channel::Topic => Cause::Halted(poison),
-            _ => Cause::Skipped,
-        })
+            // A framework may take the ID of a job first, and its values with a second call.
+            _ => match passed_ns.and_then(|passed_ns| self.exit(&effect.consumer, sent_ns, passed_ns)) {
+                Some(exit) if is_carried && message.has(&[Hop::Left]) => Cause::Handover(exit.node.clone()),
+                _ => Cause::Skipped,
+            },
+        }
+    }
+
+    /// What it means that a message still waits behind older ones.
+    fn backlog(&self, ledger: &Ledger, (flow, effect, _): (&Flow, &Effect, &Message), now_ns: u64) -> Loss {
+        let from_ns = now_ns.saturating_sub(TREND_NS);
+        let is_recent = |one: &&Message| one.steps.first().is_some_and(|step| step.at_ns >= from_ns);
+        let arrived =
+            ledger.messages.values().rev().take_while(is_recent).filter(|one| one.topic == flow.topic);
+        let (arrived, passed) = (arrived.count(), self.passed_since(&flow.topic, effect, from_ns));
+        match 2 * passed < arrived && !self.explains(from_ns, now_ns) {
+            true => Loss::Failure(Cause::Behind(arrived, passed)),
+            false => Loss::Backlog,
+        }
+    }
+
+    /// Whether the consumer of `delivery` ended before it finished a later message, and so likely while it worked on this one.
+    fn is_interrupted(
+        &self,
+        ledger: &Ledger,
+        (_, effect, message): (&Flow, &Effect, &Message),
+        delivery: &Step,
+    ) -> bool {
+        let Some(exit) = self.exits_after(delivery, u64::MAX).next() else { return false };
+        let later = ledger.messages.range(message.number + 1..).map(|(_, one)| one);
+        let mut commits =
+            later.flat_map(|one| one.steps(&[Hop::Committed])).filter(|step| effect.is_at(&step.place));
+        match commits.find(|step| step.party == delivery.party && step.at_ns > delivery.at_ns) {
+            Some(next) => exit.at_ns <= next.at_ns,
+            None => exit.at_ns <= delivery.at_ns + SERVED_WITHIN_NS,
+        }
+    }
+
+    /// The consumer whose acknowledgement the broker still awaits, although `message` has its effects.
+    pub(super) fn unacknowledged(&self, flow: &Flow, message: &Message) -> Option<Cause> {
+        // A consumer of Kafka may keep its offsets in its own database, and a list has no rule for acknowledgements.
+        let is_expected = matches!(flow.channel, Channel::Stream | Channel::Queue | Channel::StoredSubject);
+        let last = message.last(&[Hop::Delivered]).filter(|_| is_expected && message.has(&[Hop::Left]))?;
+        let is_open = message.count(&[Hop::Acknowledged, Hop::Rejected, Hop::SetAside])
+            <= message.count(&[Hop::Ignored]);
+        (is_open && self.exit(&flow.broker, last.at_ns, u64::MAX).is_none())
+            .then(|| Cause::Unacknowledged(last.party.clone()))
     }
 
     /// The message whose place JetStream has confirmed for `message`, although it hasn't gone down since.
@@ -380,31 +322,38 @@ impl Troubles {
         let open = all.filter(|one| self.at_consumer(one, effect, &settles).next().is_none());
         let open = open.map(|one| (one, Vec::from_iter(self.at_consumer(one, effect, &[Hop::Delivered]))));
         let open = Vec::from_iter(open.filter(|(_, deliveries)| !deliveries.is_empty()));
-        let ends = |step: &&Step| {
-            let mut exits = self.exits.iter().filter(|exit| exit.cause == Down::Returned);
-            exits.any(|exit| exit.node == step.party && exit.at_ns >= step.at_ns)
-        };
-        // The run may end just after the last delivery.
-        let latest = open.iter().flat_map(|(_, deliveries)| deliveries.iter().rev().take(2));
         Some(Poison {
             name: open.last()?.0.name.clone(),
             from_ns: open.iter().map(|(_, deliveries)| deliveries[0].at_ns).min()?,
             is_repeated: open.iter().any(|(_, deliveries)| deliveries.len() > 1),
-            ends_consumer: latest.clone().any(ends),
         })
     }
 
     /// The consumer that has finished with `message`, or the store that has lost its write.
-    fn dropper(&self, effect: &Effect, message: &Message, now_ns: u64) -> Option<Cause> {
-        let committed = message.steps(&[Hop::Committed]).rfind(|step| effect.name.ends_with(&step.place));
+    fn dropper(&self, ledger: &Ledger, case: (&Flow, &Effect, &Message), now_ns: u64) -> Option<Cause> {
+        let (flow, effect, message) = case;
+        let committed = message.steps(&[Hop::Committed]).rfind(|step| effect.is_at(&step.place));
         let store = committed.and_then(|step| self.exit(step.place.split('.').next()?, step.at_ns, now_ns));
         if let Some(exit) = store {
             return Some(Cause::Store(exit.node.clone()));
         }
-        let hops = [Hop::Delivered, Hop::Taken, Hop::Acknowledged, Hop::Rejected];
+        let hops = [Hop::Delivered, Hop::Taken, Hop::Acknowledged, Hop::Ignored, Hop::Rejected];
         let last = self.at_consumer(message, effect, &hops).next_back()?;
         match last.hop {
+            // A framework decides when it acknowledges, so there its own loss differs from one by the team's handler.
+            Hop::Acknowledged if flow.framework.is_some() && self.is_interrupted(ledger, case, last) => {
+                Some(Cause::Interrupted(last.party.clone()))
+            }
             Hop::Acknowledged => Some(Cause::Acknowledged(last.party.clone())),
+            Hop::Taken
+                if flow.is_noted
+                    && !message.steps(&[Hop::Committed]).any(|step| flow.is_note(&step.place)) =>
+            {
+                Some(Cause::Handover(last.party.clone()))
+            }
+            Hop::Taken if flow.is_noted && self.is_interrupted(ledger, case, last) => {
+                Some(Cause::Interrupted(last.party.clone()))
+            }
             Hop::Taken => Some(Cause::Taken(last.party.clone())),
             Hop::Rejected => Some(Cause::Rejected(last.party.clone())),
             _ => None,
@@ -416,7 +365,9 @@ impl Troubles {
         let mut exits = self.exits_after(sent, sent.at_ns + IN_FLIGHT_NS);
         let is_pressed = |exit: &Exit| {
             let presses = |fault: &Fault| {
-                (fault.from_ns..=fault.to_ns).contains(&exit.at_ns) && fault.pressed.contains(&exit.node)
+                (fault.from_ns..=fault.to_ns).contains(&exit.at_ns)
+                    && fault.is_pressure
+                    && fault.nodes.contains(&exit.node)
             };
             self.faults.values().any(presses)
         };

@@ -1,5 +1,6 @@
-//! What helps against each cause, in the words of the flow's protocol.
+//! What helps against each cause, in the words of the flow's framework, or else of its protocol.
 
+use super::Framework;
 use super::cause::{Cause, Doubler};
 use super::ledger::{Effect, Flow};
 use sim::history::Channel;
@@ -9,14 +10,35 @@ pub(super) const DOUBLED_TOTAL: &str =
 pub(super) const LOST_TOTAL: &str = "acknowledge a message only after its work is committed, and give it an ID that the consumer \
     stores, so that hogwash can show where it is lost";
 
+pub(super) const STANDSTILL: &str =
+    "give each of the producer's calls a timeout, and open a new connection after an error";
+
 pub(super) fn cure(flow: &Flow, effect: &Effect, cause: &Cause) -> String {
-    let Flow { channel, topic, spare, is_acknowledged, .. } = flow;
+    let Flow { channel, topic, broker, framework, is_acknowledged, .. } = flow;
     let accept = |word: &str| format!("; or accept it with `accept-messages = \"{word} {topic}\"`");
+    let known = |of: fn(&Framework) -> Option<&'static str>| framework.and_then(of);
     match cause {
-        Cause::Acknowledged(_) | Cause::Taken(_) => late_acknowledgement(*channel).to_owned(),
+        Cause::Acknowledged(_) | Cause::Taken(_) | Cause::Dropped(_) => {
+            known(|framework| framework.failed).unwrap_or(late_acknowledgement(*channel)).to_owned()
+        }
+        Cause::Interrupted(_) => known(|framework| framework.interrupted).unwrap_or(lease(*channel)).to_owned(),
+        Cause::Handover(_) => {
+            let general = "take a message and note that in one atomic step, such as BLMOVE or one script";
+            format!("{}{}", known(|framework| framework.handover).unwrap_or(general), accept("handover"))
+        }
+        Cause::Aborted => "let the consumer read with `isolation.level=read_committed`".to_owned(),
+        Cause::Unacknowledged(_) => format!(
+            "acknowledge each message after its work, in the group that has read it, and {}",
+            reclaim(*channel)
+        ),
+        Cause::Behind(..) => "reset the pause between attempts after a success, so that the consumer regains its speed".to_owned(),
         Cause::Rejected(_) => "requeue a message after an error that may pass, and send the others to a dead-letter queue".to_owned(),
         Cause::Store(_) => "let the store sync each commit before it confirms it".to_owned(),
-        Cause::Broker(_) | Cause::Rewound(..) => format!("{}{}", durability(*channel), accept("broker-loss")),
+        Cause::Broker(_) | Cause::Rewound(..) => format!(
+            "{}{}; if a provider runs it for you, write `managed = \"{broker}\"`",
+            durability(*channel),
+            accept("broker-loss")
+        ),
         Cause::Deduplicated(_) => {
             "let the producer give each message its own `Nats-Msg-Id`, and reuse one only to send the same message again".to_owned()
         }
@@ -31,10 +53,10 @@ pub(super) fn cure(flow: &Flow, effect: &Effect, cause: &Cause) -> String {
         Cause::Held(_) => "acknowledge or return each message, also after an error, since open ones use up the consumer's \
             limit; give each call a timeout, and subscribe again after a lost connection".to_owned(),
         Cause::Halted(None) => "give each call a timeout, subscribe again after a lost connection, and restart a consumer that ends".to_owned(),
-        Cause::Halted(Some(_)) => {
-            let example = spare.as_ref().map(|place| format!(" ({place} is unused)")).unwrap_or_default();
-            format!("catch the errors that a message itself causes, put it into a dead-letter queue or table{example}, and acknowledge it")
-        }
+        Cause::Halted(Some(_)) => format!(
+            "catch the errors that a message itself causes, put it into a dead-letter queue or table, and acknowledge it{}",
+            accept("halts")
+        ),
         Cause::SetAside(_) => "after a fault, open a new connection before the next message, and set aside only the message that fails".to_owned(),
         Cause::Doubled(doubler) => {
             let key = match effect.name.starts_with("call") {
@@ -61,9 +83,21 @@ fn late_acknowledgement(channel: Channel) -> &'static str {
         Channel::List => {
             "take a message with BLMOVE into a list of work in progress, and LREM it after the work is committed"
         }
+        Channel::Carried => {
+            "remove a message or mark it as done only after its work is committed, and try it again after an error"
+        }
         _ => {
             "publish and subscribe keeps nothing: use JetStream or a stream of Redis, and acknowledge after the work is committed"
         }
+    }
+}
+
+fn lease(channel: Channel) -> &'static str {
+    match channel {
+        Channel::Carried => {
+            "take a message with a lease or a lock that ends with its worker, and remove it only after the work is committed"
+        }
+        _ => late_acknowledgement(channel),
     }
 }
 
@@ -81,6 +115,9 @@ fn durability(channel: Channel) -> &'static str {
         Channel::Stream | Channel::List => {
             "by default, Redis confirms before it syncs: set `appendonly yes` and `appendfsync always`"
         }
+        Channel::Carried => {
+            "let it sync each message to disk before it confirms it, as Redis does with `appendfsync always`"
+        }
         _ => "publish and subscribe keeps nothing: use JetStream or a stream of Redis",
     }
 }
@@ -89,6 +126,7 @@ fn confirmation(channel: Channel) -> &'static str {
     match channel {
         Channel::Topic => "send with `acks=all`, and send again after an error",
         Channel::Queue => "turn on publisher confirms, and send again after an error",
+        Channel::Carried => "ask for a confirmation, and send again after an error",
         _ => "publish through JetStream, wait for its acknowledgement, and send again after an error",
     }
 }
@@ -104,6 +142,9 @@ fn position(channel: Channel) -> &'static str {
         }
         Channel::Stream | Channel::List => {
             "read with a consumer group, which keeps its position, and not from `$`"
+        }
+        Channel::Carried => {
+            "let a message wait until a consumer is done with it: a cursor may pass over one, and a subscription may end with its connection"
         }
         _ => {
             "publish and subscribe reaches only those who listen at that moment: use JetStream or a stream of Redis"

@@ -1,9 +1,9 @@
 //! The settings that choose the troubles of a pipeline, beside the faults of its plan.
 
-/// Whether poison follows the faults: `false`, `true` or [`AUTO`].
+/// Whether poison follows the faults.
 pub const POISON: &str = "workload.poison-messages";
-/// Poison follows although nobody has asked for it. So a consumer may end at it, if it has no place to set it aside.
-pub const AUTO: &str = "auto";
+/// The roles that stand in for managed services, and so never crash.
+pub const MANAGED: &str = "workload.managed";
 /// Whether stores and services refuse writes for a while.
 pub const REFUSE_WRITES: &str = "workload.refuse-writes";
 /// Whether a second consumer joins.

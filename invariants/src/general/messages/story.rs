@@ -1,8 +1,9 @@
 //! Tells what has happened to one message.
 
-use super::cause::{Cause, Doubler, Exit, Fault, Poison, SENDS, Troubles};
+use super::cause::{Cause, Doubler, SENDS};
 use super::cures::cure;
 use super::ledger::{Effect, Flow, Message, Step};
+use super::troubles::{Exit, Fault, Troubles};
 use crate::tolerances::SERVED_WITHIN_NS;
 use sim::duration_text::readable;
 use sim::history::{Down, Hop};
@@ -12,18 +13,42 @@ const LINES_MOST: usize = 16;
 
 /// The message, what is wrong with it, and who did that.
 pub(super) fn headline(
-    (flow, effect, message): (&Flow, &Effect, &Message),
+    case @ (flow, _, message): (&Flow, &Effect, &Message),
     cause: &Cause,
     now_ns: u64,
 ) -> String {
-    let (Effect { name: effect_name, consumer, times, .. }, broker) = (effect, &flow.broker);
-    let waited = readable(
-        now_ns.saturating_sub(message.last(SENDS).map_or(0, |step| step.at_ns)) / 1_000_000_000
-            * 1_000_000_000,
-    );
-    let doubled =
-        || format!("is doubled, with {} × {effect_name} in place of {times}", message.found(effect));
-    let what = match cause {
+    let waited = seconds(now_ns.saturating_sub(message.last(SENDS).map_or(0, |step| step.at_ns)));
+    let what = of_loss(case, cause, &waited).unwrap_or_else(|| of_other(case, cause, &waited));
+    format!("message {} of {} {what}", message.name, flow.topic)
+}
+
+/// A time in whole seconds, or in whole minutes if it is long.
+pub(super) fn seconds(time_ns: u64) -> String {
+    let unit_ns = if time_ns < 300_000_000_000 { 1_000_000_000 } else { 60_000_000_000 };
+    readable(time_ns / unit_ns * unit_ns)
+}
+
+/// What is said of a message that is gone.
+fn of_loss(
+    (flow, effect, message): (&Flow, &Effect, &Message),
+    cause: &Cause,
+    waited: &str,
+) -> Option<String> {
+    let (Effect { name: effect_name, consumer, .. }, broker) = (effect, &flow.broker);
+    Some(match cause {
+        Cause::Interrupted(node) => {
+            format!("is lost: {node} ended while it worked on it, and nobody got it again in {waited}")
+        }
+        Cause::Handover(node) => {
+            format!(
+                "is lost at the handover: {node} had begun to take it from {broker}, and never got to its handler"
+            )
+        }
+        Cause::Dropped(node) => {
+            format!(
+                "is lost: {node} got it, went on without its {effect_name}, and never got it again in {waited}"
+            )
+        }
         Cause::Acknowledged(node) => format!("is lost: {node} acknowledged it without its {effect_name}"),
         Cause::Taken(node) => {
             format!("is lost: {node} took it from {broker} for good, and it has no {effect_name}")
@@ -48,6 +73,25 @@ pub(super) fn headline(
             format!("is lost: {node} asked for no confirmation, and it never reached {consumer}")
         }
         Cause::Skipped => format!("is lost: {consumer} got later messages, and never this one"),
+        _ => return None,
+    })
+}
+
+/// What is said of a message that is stuck, or has an effect too many.
+fn of_other((flow, effect, message): (&Flow, &Effect, &Message), cause: &Cause, waited: &str) -> String {
+    let (Effect { name: effect_name, consumer, times, .. }, broker) = (effect, &flow.broker);
+    let doubled =
+        || format!("is doubled, with {} × {effect_name} in place of {times}", message.found(effect));
+    match cause {
+        Cause::Aborted => format!("has its {effect_name}, although its producer aborted its transaction"),
+        Cause::Unacknowledged(node) => {
+            format!(
+                "is stuck: {node} did its work, and {broker} still waits for its acknowledgement after {waited}"
+            )
+        }
+        Cause::Behind(arrived, passed) => format!(
+            "is stuck in a backlog that grows: long after the faults, {consumer} gets past {passed} while {arrived} arrive"
+        ),
         Cause::Pending(node) => format!(
             "is stuck, and as good as lost: {node} took it, never acknowledged it, and never got it again in {waited}"
         ),
@@ -74,20 +118,8 @@ pub(super) fn headline(
         Cause::Doubled(Doubler::Redelivery { .. }) => {
             format!("{}: {broker} delivered it again, and {consumer} did its work again", doubled())
         }
-        Cause::Doubled(Doubler::Consumer) => {
-            format!("{}: it was delivered once, and work on it was repeated", doubled())
-        }
-    };
-    format!("message {} of {} {what}", message.name, flow.topic)
-}
-
-/// The warning about a consumer that ends at `poison`, and has no place for it.
-pub(super) fn halt(flow: &Flow, effect: &Effect, poison: &Poison) -> String {
-    format!(
-        "warning: {} ends at a poison message, and those of {} wait behind it ({}). It has no dead-letter table or queue, \
-         so it may stop on purpose; `poison-messages = true` makes that a failure",
-        effect.consumer, flow.topic, poison.name
-    )
+        _ => format!("{}: it was delivered once, and work on it was repeated", doubled()),
+    }
 }
 
 /// Its flow, its hops and the troubles of that time on one time axis, and the cure.
@@ -98,8 +130,8 @@ pub(super) fn evidence(
     now_ns: u64,
 ) -> Vec<String> {
     let (flow, effect, message) = case;
-    let times = || message.steps.iter().filter(|step| step.hop != Hop::SetAside).map(|step| step.at_ns);
-    let (from_ns, to_ns) = (times().min().unwrap_or(0), times().max().unwrap_or(0) + SERVED_WITHIN_NS / 4);
+    let (from_ns, to_ns) =
+        (message.times().min().unwrap_or(0), message.times().max().unwrap_or(0) + SERVED_WITHIN_NS / 4);
     let culprit = match cause {
         Cause::Store(node) | Cause::Broker(node) => {
             troubles.exits.iter().find(|exit| exit.node == *node && exit.at_ns >= from_ns)
@@ -123,7 +155,7 @@ pub(super) fn evidence(
     lines
         .extend(troubles.exits.iter().filter(is_own).map(|exit| (exit.at_ns, format!("{} ends", exit.node))));
     lines.sort_by_key(|(at_ns, _)| *at_ns);
-    for (name, found) in &message.tallies {
+    for (name, found) in message.tallies.iter().filter(|_| !matches!(cause, Cause::Aborted)) {
         let times = flow.effect(name).map_or(0, |effect| effect.times);
         lines.push((now_ns, format!("it has {found} × {name}, and {times} without faults")));
     }
@@ -157,6 +189,9 @@ fn of_step(Flow { topic, broker, .. }: &Flow, Step { hop, party, place, .. }: &S
         Hop::Acknowledged => format!("{party} acknowledges it"),
         Hop::Requeued => format!("{party} asks for it to be delivered again"),
         Hop::Rejected => format!("{party} rejects it"),
+        Hop::Aborted => format!("the transaction of {party} is aborted"),
+        Hop::Ignored => format!("{broker} answers that this has settled nothing"),
+        Hop::Left => format!("{broker} still has it{at}"),
         _ => format!("it is set aside as a {place}"),
     }
 }

@@ -1,17 +1,22 @@
 //! Lets the steps of messages trigger faults, one fault at a time.
 
 use super::flow::Flow;
-use super::heard::{Heard, What};
+use super::heard::{Heard, What, Write};
+use super::trail::Trail;
 use crate::clock::now;
 use decode::broker::{Event, Outcome};
 use sim::fault::{self, Cause, Trigger, message};
+use sim::history::Channel;
 use sim::rng::Stream;
 use sim::stack::Deployment;
 use std::collections::BTreeSet;
+use std::rc::Rc;
 use std::time::Duration;
 
 /// The time after a fault in which programs restart and catch up. Every other fault doesn't wait for it, and so meets a backlog.
 const CALM: Duration = Duration::from_secs(4);
+/// A consumer's calls to its carrier are about a message for this long after it has got or finished that.
+const BUSY: Duration = Duration::from_millis(100);
 /// Each consumer of each flow is aimed at for this time, in turn.
 const TURN: Duration = Duration::from_secs(2);
 /// If no step has triggered a fault for so many rounds of turns and so many deliveries, the remaining ones never begin.
@@ -24,6 +29,11 @@ const RECOVERY: Duration = Duration::from_secs(45);
 pub(super) struct Aims {
     /// For each turn, the producers of a flow and one of its consumers.
     turns: Vec<(BTreeSet<String>, String)>,
+    /// The brokers at which a framework or a carrier that isn't decoded keeps its books, and the places of all effects.
+    keepers: BTreeSet<String>,
+    places: BTreeSet<String>,
+    /// When the consumer that is aimed at has last got a message, or committed its work.
+    busy: Duration,
     /// The seed decides who is first.
     first: u64,
     rng: Option<Stream>,
@@ -49,8 +59,14 @@ impl Aims {
             .iter()
             .flat_map(|flow| flow.consumers.iter().map(|role| (flow.producers.clone(), role.clone())));
         let Some(plan) = deployment.plan() else { return Self::default() };
+        let keeping =
+            flows.iter().filter(|flow| flow.channel == Channel::Carried || flow.framework.is_some());
+        let effects = flows.iter().flat_map(|flow| &flow.effects).map(|effect| &effect.place);
         Self {
             turns: turns.collect(),
+            keepers: keeping.flat_map(|flow| &flow.brokers).cloned().collect(),
+            places: effects.chain(flows.iter().flat_map(|flow| &flow.totals).map(|total| &total.place)).flatten().cloned().collect(),
+            busy: Duration::ZERO,
             first: rng.below(0..1 << 16),
             rng: Some(rng),
             is_led: plan.faults.iter().filter_map(|fault| fault.after.as_ref()).any(|after| matches!(Trigger::from(&after.event).event, Cause::Mark(mark) if !message::is_step(&mark))),
@@ -85,14 +101,28 @@ impl Aims {
         !self.is_led && (fault::ended() >= self.faults && now() >= self.least_end || is_given_up)
     }
 
-    /// Takes a step of a program with this `role`.
-    pub(super) fn hear(&mut self, role: &str, heard: &Heard) {
+    /// Whether `heard` is a call by which a consumer only keeps the books of its carrier.
+    fn is_bookkeeping(&self, server: &str, heard: &Heard) -> bool {
+        let is_work = |write: &Rc<Write>| self.places.contains(&format!("{server}.{}", write.object));
+        self.keepers.contains(server)
+            && match &heard.what {
+                What::Write(write) => !is_work(write),
+                What::Commit(writes) => !writes.iter().any(is_work),
+                What::Bytes(chunk) => chunk.is_callers && !chunk.is_decoded,
+                _ => false,
+            }
+    }
+
+    /// Takes a step of a program.
+    pub(super) fn hear(&mut self, trail: &Trail, heard: &Heard) {
+        let role = trail.role(heard.client);
         if self.turns.is_empty() || !self.is_calm() || role == sim::plan::CLIENT_ROLE {
             return;
         }
         let turn = (self.first + now().as_secs() / TURN.as_secs()) % self.turns.len() as u64;
         let (producers, consumer) = &self.turns[usize::try_from(turn).unwrap_or(0)];
         let is_sender = producers.contains(role) || role == consumer;
+        let is_bookkeeping = self.is_bookkeeping(trail.role(heard.server), heard);
         // A consumer's own message is also its write.
         let mut is_write = || role == consumer && self.rng.as_mut().is_some_and(|rng| rng.chance(0.5));
         let mark = match &heard.what {
@@ -105,12 +135,26 @@ impl Aims {
             What::Broker(Event::Settled(settled), _) if settled.outcome == Outcome::Acknowledged => {
                 message::ACKNOWLEDGED
             }
-            What::Broker(..) | What::Poison(..) | What::Door(_) => return,
+            // Any such call may be the acknowledgement, unless the consumer is idle.
+            _ if is_bookkeeping && now() < self.busy + BUSY && is_write() => message::ACKNOWLEDGED,
+            _ if is_bookkeeping => return,
+            What::Broker(..)
+            | What::Poison(..)
+            | What::Door(_)
+            | What::Error
+            | What::Claim
+            | What::Bytes(_) => return,
+            // Its message has counted.
+            What::Write(write) if write.is_push => return,
+            What::Commit(writes) if writes.iter().all(|write| write.is_push) => return,
             // Otherwise each fault would hit the first write of a message.
             _ if !is_write() => return,
             What::Write(_) => message::WRITTEN,
             What::Commit(_) => message::COMMITTED,
         };
+        if [message::DELIVERED, message::COMMITTED].contains(&mark) {
+            self.busy = now();
+        }
         self.deliveries += u32::from(mark == message::DELIVERED);
         sim::control::on(heard.client, || sim::coverage::reach(mark));
     }

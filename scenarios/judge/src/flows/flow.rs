@@ -1,6 +1,7 @@
 //! A flow and its effects, as the time without faults shows them.
 
 use super::trail::Naming;
+use invariants::messages::Framework;
 use invariants::outcomes::Fields;
 use sim::history::{Channel, Limit};
 use std::collections::{BTreeMap, BTreeSet};
@@ -20,8 +21,9 @@ pub(super) struct Flow {
     pub(super) is_shareable: bool,
     /// Whether a store or service other than its broker has one of its effects.
     pub(super) has_remote_effect: bool,
-    /// Where its consumers could set a message aside.
-    pub(super) spare: Option<String>,
+    pub(super) framework: Option<&'static Framework>,
+    /// Whether all its effects are the books of its framework or its carrier.
+    pub(super) has_only_books: bool,
     pub(super) effects: Vec<Effect>,
     pub(super) totals: Vec<Total>,
     /// The places that had anything then, each with whether that included its IDs.
@@ -33,6 +35,8 @@ pub(super) struct Flow {
 pub(super) struct Effect {
     /// The name of its shelf.
     pub(super) name: String,
+    /// That in writes, such as `db.orders`, if programs write there over the network.
+    pub(super) place: Option<String>,
     pub(super) consumer: String,
     /// The value's path in the message; its column and form on the shelf.
     pub(super) path: String,
@@ -44,6 +48,8 @@ pub(super) struct Effect {
     pub(super) times: u64,
     /// If it is there once for each item of a list in the message, the path of those.
     pub(super) items: Option<String>,
+    /// Whether its number differs from message to message, and no list explains that.
+    pub(super) varies: bool,
     /// If only some messages have it, the path that tells them, and their values there.
     pub(super) condition: Option<(String, BTreeSet<String>)>,
 }
@@ -52,6 +58,7 @@ pub(super) struct Effect {
 pub(super) struct Total {
     pub(super) name: String,
     pub(super) shelf: String,
+    pub(super) place: Option<String>,
     /// The path of the amount by which each message moves it; without one, that is 1.
     pub(super) path: Option<String>,
     /// -1 if messages lower it.

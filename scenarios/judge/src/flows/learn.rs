@@ -1,40 +1,27 @@
-//! Learns the flows from the time without faults: which field tells messages apart, and where it turns up how often.
+//! Learns one flow from the time without faults: which field tells messages apart, and where it turns up how often.
 
 use super::Follower;
 use super::flow::{Effect, Flow, Total};
-use super::heard::{Values, What, Write, is_secret, value};
+use super::heard::{Values, Write, is_secret, value};
 use super::names::{LONG, Names};
+use super::numbering;
 use super::shelves::{Look, Shelf, Sort, occurrences};
 use super::totals::Reading;
 use super::trail::{Message, Naming, Topic, Trail};
 use invariants::outcomes::Fields;
-use sim::history::{Channel, Fact, Limit};
+use sim::history::{Channel, Limit};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-/// The fewest messages from which a flow is learned, the number after which learning may end, and the most that are looked at.
-const SAMPLE_LEAST: usize = 4;
-const SAMPLE_ENOUGH: usize = 10;
-const SAMPLE_MOST: usize = 200;
+/// The fewest messages from which a flow is learned, and the most that are looked at.
+pub(super) const SAMPLE_LEAST: usize = 4;
+pub(super) const SAMPLE_MOST: usize = 200;
 /// The shortest time that the effects of a sample have had.
-const LAG_LEAST_NS: u64 = 3_000_000_000;
-/// A topic that seems to be no flow has this time to get a consumer or an effect.
-const DOUBT_NS: u64 = 30_000_000_000;
-
-#[derive(Default)]
-pub(super) struct Lesson {
-    pub(super) flows: Vec<Flow>,
-    /// Topics, and why their messages can't be followed.
-    pub(super) unfollowed: Vec<(String, String)>,
-    /// The topics that are no flows, and why.
-    others: Vec<(String, &'static str)>,
-    /// Whether each flow had enough messages, and enough time.
-    is_ripe: bool,
-}
+pub(super) const LAG_LEAST_NS: u64 = 3_000_000_000;
 
 /// Why a topic has no flow.
-enum Gap {
+pub(super) enum Gap {
     /// Too few messages have passed to look for effects.
     Rare(String),
     /// No effect shows.
@@ -44,135 +31,21 @@ enum Gap {
 }
 
 /// What one topic is learned from.
-struct Evidence<'a> {
+pub(super) struct Evidence<'a> {
     follower: &'a Follower,
     look: &'a Look,
     name: &'a Rc<str>,
     topic: &'a Topic,
-    sample: Vec<&'a Message>,
+    /// Earlier messages were sent before all its consumers listened, or before their IDs were steady.
+    from_ns: u64,
+    pub(super) sample: Vec<&'a Message>,
     /// Its consumers with the services that they call; and those of all flows that these lead to.
     direct: BTreeSet<String>,
     downstream: BTreeSet<String>,
 }
 
-impl Lesson {
-    pub(super) fn without_flows(why: String) -> Self {
-        Self { unfollowed: vec![(String::new(), why)], ..Self::default() }
-    }
-
-    pub(super) fn of(follower: &Follower, look: &Look, readings: &[Reading]) -> Self {
-        let (mut lesson, trail) = (Self { is_ripe: true, ..Self::default() }, &follower.trail);
-        let mut gaps = Vec::new();
-        for (name, topic) in &trail.topics {
-            let evidence = Evidence::of(follower, look, name, topic);
-            match evidence.flow(readings) {
-                Ok(flow) => {
-                    lesson.is_ripe &= evidence.sample.len() >= SAMPLE_ENOUGH;
-                    lesson.flows.push(flow);
-                }
-                Err(gap) => gaps.push((name.to_string(), topic, gap)),
-            }
-        }
-        let is_early = trail.messages.first().is_some_and(|first| look.from_ns < first.sent_ns + DOUBT_NS);
-        for (name, topic, gap) in gaps {
-            let shelf = format!("message in {name}");
-            let is_effect =
-                lesson.flows.iter().flat_map(|flow| &flow.effects).any(|effect| effect.name == shelf);
-            match (gap, lesson.why_no_flow(topic)) {
-                // A consumer may still be starting.
-                _ if is_effect && topic.consumers.is_empty() => lesson.is_ripe &= !is_early,
-                (Gap::Traceless(_), Some(why)) => {
-                    lesson.is_ripe &= !is_early;
-                    lesson.others.push((name, why));
-                }
-                (Gap::Rare(_), Some(_))
-                    if topic.channel == Channel::Broadcast || lesson.precedes(trail, &name) =>
-                {
-                    lesson.is_ripe &= !is_early;
-                    lesson.others.push((
-                        name,
-                        "a consumer sends a few messages there, as it starts or as a broadcast",
-                    ));
-                }
-                (Gap::Rare(why) | Gap::Traceless(why) | Gap::Uneven(why), _) => {
-                    lesson.is_ripe = false;
-                    lesson.unfollowed.push((name, why));
-                }
-            }
-        }
-        lesson.unfollowed.extend(
-            trail.unreadable.iter().map(|why| (String::new(), format!("some messages can't be read: {why}"))),
-        );
-        lesson
-    }
-
-    /// Why `topic`, whose messages show no effect, only accompanies the flows: as heartbeats, results or a log of changes do.
-    fn why_no_flow(&self, topic: &Topic) -> Option<&'static str> {
-        let consumers = BTreeSet::from_iter(topic.consumers.keys().cloned());
-        let mut led_to =
-            self.flows.iter().filter(|flow| topic.producers.is_subset(&flow.consumers)).peekable();
-        led_to.peek()?;
-        match () {
-            () if consumers.is_empty() => Some("a consumer sends its messages, and no program reads them"),
-            () if consumers.is_subset(&topic.producers) => {
-                Some("only its senders read it, and they store nothing of it")
-            }
-            () => led_to
-                .any(|flow| consumers.is_subset(&flow.producers))
-                .then_some("it carries answers to a producer, which stores nothing of them"),
-        }
-    }
-
-    /// Whether all messages of `topic` were sent before a flow's first one could have led to them.
-    fn precedes(&self, trail: &Trail, topic: &str) -> bool {
-        let first_ns =
-            self.flows.iter().filter_map(|flow| trail.topics[&*flow.topic].first_delivery_ns).min();
-        let last = trail.messages.iter().rfind(|one| *one.topic == *topic);
-        last.zip(first_ns).is_some_and(|(last, first_ns)| last.sent_ns < first_ns)
-    }
-
-    /// Whether it is complete, and the same as the `earlier` one.
-    pub(super) fn confirms(&self, earlier: &Self) -> bool {
-        self.is_ripe && !self.flows.is_empty() && self.facts() == earlier.facts()
-    }
-
-    pub(super) fn facts(&self) -> Vec<Fact> {
-        let unfollowed =
-            self.unfollowed.iter().cloned().map(|(topic, reason)| Fact::Unfollowed { topic, reason });
-        let others = self
-            .others
-            .iter()
-            .map(|(topic, why)| Fact::NoFlow { topic: topic.clone(), reason: (*why).to_owned() });
-        self.flows.iter().flat_map(Flow::facts).chain(others).chain(unfollowed).collect()
-    }
-}
-
-fn listed<'a>(roles: impl IntoIterator<Item = &'a String>) -> String {
+pub(super) fn listed<'a>(roles: impl IntoIterator<Item = &'a String>) -> String {
     Vec::from_iter(roles.into_iter().map(String::as_str)).join(", ")
-}
-
-impl Flow {
-    fn facts(&self) -> Vec<Fact> {
-        let (topic, id) =
-            (&self.topic, self.naming.path.clone().filter(|_| !self.effects.is_empty()).unwrap_or_default());
-        let [producer, broker] = [&self.producers, &self.brokers].map(listed);
-        let flow = Fact::Flow { topic: topic.clone(), channel: self.channel, producer, broker, id };
-        let effects = self
-            .effects
-            .iter()
-            .map(|effect| (effect.title(), effect.consumer.clone(), effect.limit, effect.times));
-        let totals =
-            self.totals.iter().map(|total| (total.name.clone(), listed(&self.consumers), Limit::Exactly, 0));
-        let effect = |(effect, consumer, limit, times)| Fact::FlowEffect {
-            topic: topic.clone(),
-            effect,
-            consumer,
-            limit,
-            times,
-        };
-        let spare = self.spare.clone().map(|place| Fact::SparePlace { topic: topic.clone(), place });
-        [flow].into_iter().chain(effects.chain(totals).map(effect)).chain(spare).collect()
-    }
 }
 
 impl Effect {
@@ -180,6 +53,7 @@ impl Effect {
     pub(super) fn title(&self) -> String {
         match self.items.as_ref().zip(self.name.split_once(' ')) {
             Some((path, (noun, place))) => format!("{noun} for each `{path}` {place}"),
+            None if self.varies => format!("set of {}", self.name.replacen(' ', "s ", 1)),
             None => self.name.clone(),
         }
     }
@@ -199,14 +73,11 @@ impl Effect {
     }
 }
 
-/// `roles` with all that they call, or send messages to if that `counts_too`.
-fn reached(trail: &Trail, look: &Look, mut roles: BTreeSet<String>, counts_too: bool) -> BTreeSet<String> {
+/// `roles` with all that they call or send messages to.
+fn downstream(trail: &Trail, look: &Look, mut roles: BTreeSet<String>) -> BTreeSet<String> {
     loop {
-        let called = look.pairs.iter().filter(|(from, _)| roles.contains(from)).map(|(_, to)| to);
-        let fed = trail.topics.values().filter(|topic| counts_too && !topic.producers.is_disjoint(&roles));
-        let all = BTreeSet::from_iter(
-            called.chain(fed.flat_map(|topic| topic.consumers.keys())).chain(&roles).cloned(),
-        );
+        let fed = trail.topics.values().filter(|topic| !topic.producers.is_disjoint(&roles));
+        let all = look.reached(fed.flat_map(|topic| topic.consumers.keys()).chain(&roles).cloned().collect());
         if all == std::mem::replace(&mut roles, all.clone()) {
             return roles;
         }
@@ -219,9 +90,9 @@ fn has_word(text: &str, word: &str) -> bool {
 }
 
 impl<'a> Evidence<'a> {
-    fn of(follower: &'a Follower, look: &'a Look, name: &'a Rc<str>, topic: &'a Topic) -> Self {
+    pub(super) fn of(follower: &'a Follower, look: &'a Look, name: &'a Rc<str>, topic: &'a Topic) -> Self {
         let trail = &follower.trail;
-        let from_ns = topic.consumers.values().copied().max().unwrap_or(0);
+        let from_ns = topic.consumers.values().copied().fold(numbering::steady_ns(follower, name), u64::max);
         // A program that ends while its stores start may take a message with it.
         let exits = crate::programs::exits(Duration::ZERO).into_iter();
         let exits = exits.filter(|exit| topic.consumers.contains_key(trail.role(exit.node)));
@@ -237,12 +108,17 @@ impl<'a> Evidence<'a> {
         };
         let sample =
             Some(since(calm_ns)).filter(|calm| calm.len() >= SAMPLE_LEAST).unwrap_or_else(|| since(from_ns));
+        let consumers = BTreeSet::from_iter(topic.consumers.keys().cloned());
         let [direct, downstream] =
-            [false, true].map(|all| reached(trail, look, topic.consumers.keys().cloned().collect(), all));
-        Self { follower, look, name, topic, sample, direct, downstream }
+            [look.reached(consumers.clone()), downstream(trail, look, consumers)].map(|mut roles| {
+                // What a carrier writes is its own business.
+                roles.retain(|role| !topic.brokers.contains(role) || topic.consumers.contains_key(role));
+                roles
+            });
+        Self { follower, look, name, topic, from_ns, sample, direct, downstream }
     }
 
-    fn flow(&self, readings: &[Reading]) -> Result<Flow, Gap> {
+    pub(super) fn flow(&self, readings: &[Reading]) -> Result<Flow, Gap> {
         if self.topic.consumers.is_empty() {
             return Err(Gap::Traceless("no program consumes its messages: add its consumer".to_owned()));
         } else if self.sample.len() < SAMPLE_LEAST {
@@ -258,7 +134,7 @@ impl<'a> Evidence<'a> {
     /// Where the values at `paths` turn up, and the [usual](Flow::usual) places.
     fn effects(&self, paths: &[String]) -> Result<(Vec<Effect>, BTreeMap<String, bool>), String> {
         let (mut effects, mut usual, mut uneven) =
-            (BTreeMap::<&String, (_, Effect)>::new(), BTreeMap::new(), None);
+            (BTreeMap::<&String, (_, Effect)>::new(), BTreeMap::new(), BTreeMap::new());
         usual.extend(
             self.look
                 .shelves
@@ -271,9 +147,7 @@ impl<'a> Evidence<'a> {
             (0..)
                 .zip(&self.sample)
                 .for_each(|(index, one)| names.add(value(&one.values, path).unwrap_or_default(), index));
-            for (name, shelf) in
-                self.look.shelves.iter().filter(|(_, shelf)| shelf.sort != Sort::Topic(self.name.clone()))
-            {
+            for (name, shelf) in self.look.shelves.iter().filter(|(_, shelf)| !self.is_way(shelf)) {
                 for ((column, form), found) in occurrences(shelf, &names, |_, _| true) {
                     let counts =
                         self.sample.iter().map(|one| found.get(value(&one.values, path).unwrap_or_default()));
@@ -284,6 +158,7 @@ impl<'a> Evidence<'a> {
                     usual.insert(name.clone(), true);
                     let spot = Effect {
                         name: name.clone(),
+                        place: shelf.place(),
                         path: path.clone(),
                         column: column.to_owned(),
                         form,
@@ -300,31 +175,84 @@ impl<'a> Evidence<'a> {
                             );
                         }
                         Ok(None) => {}
-                        Err(why) => uneven = uneven.or(Some((name, why))),
+                        Err(why) => drop(uneven.entry(name).or_insert(why)),
                     }
                 }
             }
         }
-        let mut effects = Vec::from_iter(effects.into_values().map(|(_, effect)| effect));
-        let is_log = |effect: &Effect| self.look.shelves[&effect.name].sort == Sort::Log;
-        if !effects.iter().all(is_log) {
-            effects.retain(|effect| !is_log(effect));
-        }
-        if let Some((_, why)) = uneven.filter(|(name, _)| effects.iter().all(|effect| effect.name != **name))
+        uneven.retain(|name, _| !effects.contains_key(name));
+        let effects = self.of_team(effects.into_values().map(|(_, effect)| effect).collect());
+        // Work comes and goes in the books of a carrier.
+        let is_excused = |shelf: &Shelf| self.holds(shelf).is_some() || self.is_books(shelf);
+        match uneven
+            .into_iter()
+            .find(|(name, _)| effects.is_empty() || !is_excused(&self.look.shelves[*name]))
         {
-            return Err(why);
+            Some((_, why)) => Err(why),
+            None => Ok((effects, usual)),
         }
-        Ok((effects, usual))
     }
 
-    /// A table of its consumers that stays empty, or their dead-letter exchange.
-    fn spare(&self) -> Option<String> {
-        let is_spare = |shelf: &Shelf| {
-            shelf.sort == Sort::Table && shelf.rows.is_empty() && !shelf.writers.is_disjoint(&self.direct)
-        };
-        let table = self.look.shelves.iter().find(|(_, shelf)| is_spare(shelf));
-        let has_exchange = self.topic.channel == Channel::Queue && self.look.has_dead_letter_exchange;
-        has_exchange.then(|| "the dead-letter exchange".to_owned()).or_else(|| Some(table?.1.name.clone()))
+    /// The topic whose messages `shelf` holds.
+    fn holds(&self, shelf: &Shelf) -> Option<(&'a Rc<str>, &'a Topic)> {
+        self.follower.trail.topic_at(&shelf.role, shelf.object.as_ref()?)
+    }
+
+    /// Whether `shelf` has messages only on their way: it is this topic, the calls that send to it, or a queue in Redis.
+    fn is_way(&self, shelf: &Shelf) -> bool {
+        shelf.sort == Sort::Topic(self.name.clone())
+            || shelf.sort == Sort::Calls && self.topic.brokers.contains(&shelf.role)
+            || shelf.has_keys
+                && self.holds(shelf).is_some_and(|(_, topic)| {
+                    topic.channel != Channel::Carried && !topic.consumers.is_empty()
+                })
+    }
+
+    /// Whether the topic's framework keeps `shelf`.
+    fn is_frameworks(&self, shelf: &Shelf) -> bool {
+        shelf.has_keys
+            && self
+                .topic
+                .framework
+                .zip(shelf.object.as_ref())
+                .is_some_and(|(framework, key)| framework.keeps(key))
+    }
+
+    /// Whether `shelf` may hold the books of the carrier.
+    fn is_books(&self, shelf: &Shelf) -> bool {
+        let is_own = shelf.has_keys || self.holds(shelf).is_some_and(|(name, _)| name == self.name);
+        self.is_frameworks(shelf) || is_own && self.topic.brokers.contains(&shelf.role)
+    }
+
+    /// The team's own among `effects`. A log and the books of a framework count only if there is nothing else.
+    fn of_team(&self, mut effects: Vec<Effect>) -> Vec<Effect> {
+        let shelf = |effect: &Effect| &self.look.shelves[&effect.name];
+        // A list that nobody consumes is read back from its store.
+        let stored = Vec::from_iter(
+            effects.iter().map(shelf).filter(|own| own.has_keys).filter_map(|own| self.holds(own)),
+        );
+        effects.retain(|effect| {
+            stored.iter().all(|(topic, _)| shelf(effect).sort != Sort::Topic((*topic).clone()))
+        });
+        let outer = Vec::from_iter(
+            effects.iter().filter(|effect| !self.is_books(shelf(effect))).map(|effect| effect.path.clone()),
+        );
+        let lesser: [&dyn Fn(&Effect) -> bool; 3] = [
+            &|effect| shelf(effect).sort == Sort::Log,
+            &|effect| self.is_frameworks(shelf(effect)),
+            // A value that never leaves the carrier is the framework's ID.
+            &|effect| {
+                self.is_books(shelf(effect))
+                    && self.topic.channel == Channel::Carried
+                    && !outer.contains(&effect.path)
+            },
+        ];
+        for is_lesser in lesser {
+            if effects.iter().any(|effect| !is_lesser(effect) && effect.limit != Limit::AtMost) {
+                effects.retain(|effect| !is_lesser(effect));
+            }
+        }
+        effects
     }
 
     fn complete(
@@ -352,10 +280,11 @@ impl<'a> Evidence<'a> {
             consumers: consumers.keys().cloned().collect(),
             direct: self.direct.clone(),
             naming: Naming { path, is_derived },
-            from_ns: consumers.values().copied().max().unwrap_or(0),
+            from_ns: self.from_ns,
             is_shareable: false,
             has_remote_effect: false,
-            spare: self.spare(),
+            framework: self.topic.framework,
+            has_only_books: effects.iter().all(|effect| self.is_books(&self.look.shelves[&effect.name])),
             effects,
             totals: Vec::new(),
             usual,
@@ -399,23 +328,11 @@ impl<'a> Evidence<'a> {
             let is_token = values(path)
                 .iter()
                 .all(|text| text.len() >= LONG && text.contains(char::is_alphabetic) && !text.contains(':'));
-            (is_secret(path), !path.to_ascii_lowercase().ends_with("id"), !is_token, path.len())
+            let is_followed =
+                self.follower.trail.carriers.route(self.name).is_some_and(|route| route.path() == path);
+            (!is_followed, is_secret(path), !path.to_ascii_lowercase().ends_with("id"), !is_token, path.len())
         });
         paths
-    }
-
-    /// The writes of the roles that `count` to `shelf`.
-    fn writes(&self, shelf: &'a Shelf, counts: &'a BTreeSet<String>) -> impl Iterator<Item = &'a Write> {
-        let follower = self.follower;
-        follower.backlog.iter().flatten().filter_map(move |heard| match &heard.what {
-            What::Write(write)
-                if Some(&write.object) == shelf.object.as_ref()
-                    && counts.contains(follower.trail.role(heard.client)) =>
-            {
-                Some(&**write)
-            }
-            _ => None,
-        })
     }
 
     /// The effect at `spot`, where the messages of the sample are so often, and whether statements name its column. `None` if
@@ -427,7 +344,7 @@ impl<'a> Evidence<'a> {
         names: &Names,
         counts: &[u64],
     ) -> Result<Option<(bool, Effect)>, String> {
-        let writes = Vec::from_iter(self.writes(shelf, &self.downstream));
+        let writes = Vec::from_iter(self.follower.writes(shelf, |role| self.downstream.contains(role)));
         let written = BTreeSet::from_iter(
             writes.iter().flat_map(|write| names.find(&write.text)).map(|(name, _)| name),
         );
@@ -439,8 +356,9 @@ impl<'a> Evidence<'a> {
         }
         let is_update = !writes.is_empty() && writes.iter().all(|write| write.is_update);
         let state = if is_update { self.state(&spot, shelf, names, &writes) } else { Fields::new() };
+        let is_shared = !shelf.writers.is_subset(&self.downstream) && shelf.sort == Sort::Table;
         if state.is_empty()
-            && (is_update || !shelf.writers.is_subset(&self.downstream) && shelf.sort == Sort::Table)
+            && (is_update || is_shared && (written.len() < present || self.is_anothers(shelf, names, counts)))
         {
             return Ok(None);
         }
@@ -460,8 +378,12 @@ impl<'a> Evidence<'a> {
         let (times, items) = self.times(counts);
         // Its consumer may recognise a repeat.
         let is_consumed = matches!(&shelf.sort, Sort::Topic(name) if !self.follower.trail.topics[name].consumers.is_empty());
+        // The writes of each delivery then say how many a message should have.
+        let varies =
+            times.len() > 1 && !writes.is_empty() && !is_update && !shelf.writers.is_disjoint(&self.direct);
         let (limit, times) =
             match (shelf.writers.is_disjoint(&self.direct), times.len() == 1 && !is_consumed && !is_update) {
+                _ if varies => (Limit::Exactly, 1),
                 (true, false) => return Ok(None),
                 (false, false) => (Limit::AtLeast, 1),
                 (is_later, true) => (
@@ -477,7 +399,14 @@ impl<'a> Evidence<'a> {
                 &spot.column,
             )
         });
-        Ok(Some((is_named, Effect { consumer, state, limit, times, items, condition, ..spot })))
+        Ok(Some((is_named, Effect { consumer, state, limit, times, items, varies, condition, ..spot })))
+    }
+
+    /// Whether each message has only one entry in a shared `shelf`, and a program beside its consumers makes that.
+    fn is_anothers(&self, shelf: &Shelf, names: &Names, counts: &[u64]) -> bool {
+        let mut others = self.follower.writes(shelf, |role| !self.downstream.contains(role));
+        let is_long = |write: &Write| names.find(&write.text).any(|(name, _)| name.len() >= LONG);
+        counts.iter().all(|count| *count <= 1) && others.any(|write| !write.is_update && is_long(write))
     }
 
     /// The different `counts` of an effect that is there. If those are the lengths of a list in each message, 1 and the path of its items.
@@ -532,7 +461,21 @@ impl<'a> Evidence<'a> {
 
 impl Effect {
     fn blank() -> Self {
-        let (name, consumer, path, column, form, state, times, items, condition) = Default::default();
-        Self { name, consumer, path, column, form, state, limit: Limit::Any, times, items, condition }
+        let (name, place, consumer, path, column, form, state, times, items, varies, condition) =
+            Default::default();
+        Self {
+            name,
+            place,
+            consumer,
+            path,
+            column,
+            form,
+            state,
+            limit: Limit::Any,
+            times,
+            items,
+            varies,
+            condition,
+        }
     }
 }

@@ -82,11 +82,14 @@ impl Sample {
         }
     }
 
-    /// Sends copies for ever, once a consumer has shown where its broker is. None is sent twice, so no duplicate is hogwash's own.
+    /// Sends copies until the producers end, once a consumer has shown where its broker is. None is sent twice, so no duplicate is hogwash's own.
     pub(super) async fn send(self, follower: Rc<RefCell<Follower>>) {
         let (mut rng, mut turn) = (sim::node::stream("sample"), 0);
         for number in 1..=u64::MAX {
             sleep(SAMPLE_PAUSE).await;
+            if follower.borrow().is_resting {
+                return;
+            }
             let doors = follower.borrow().doors(|door| door.protocol == self.protocol);
             let Some(door) = doors.get(turn % doors.len().max(1)) else { continue };
             let is_sent =
@@ -180,8 +183,10 @@ async fn has_caught_up(follower: &RefCell<Follower>, flows: &[Flow]) -> bool {
 
 /// Waits until the consumers have caught up, and returns whether poison may follow.
 pub(super) async fn is_poison_due(follower: &RefCell<Follower>, flows: &[Flow]) -> bool {
-    // Poison may move a total by any amount.
-    if flows.iter().any(|flow| flow.effects.is_empty()) {
+    // Poison may move a total by any amount, and only a decoded broker takes it.
+    if flows.iter().any(|flow| flow.effects.is_empty())
+        || flows.iter().all(|flow| flow.channel == Channel::Carried)
+    {
         return false;
     }
     let is_due = has_caught_up(follower, flows).await;
@@ -193,7 +198,8 @@ pub(super) async fn is_poison_due(follower: &RefCell<Follower>, flows: &[Flow]) 
 
 /// Sends damaged copies of a real message of one of `flows`, one by one, until its consumer gets past one no more.
 pub(super) async fn poison(follower: &RefCell<Follower>, flows: &[Flow], mut rng: Stream) {
-    let Some(flow) = rng.pick(flows) else { return };
+    let flows = Vec::from_iter(flows.iter().filter(|flow| flow.channel != Channel::Carried));
+    let Some(flow) = rng.pick(&flows) else { return };
     let real = follower.borrow().trail.real_message(&flow.topic);
     let Some((sent, server, partition)) = real else { return };
     let mut doors = {

@@ -21,8 +21,10 @@ const LASTING: Duration = Duration::from_secs(15 * 60);
 
 /// One such place.
 pub(super) struct Shelf {
-    /// Such as `db.orders`.
-    pub(super) name: String,
+    /// The role of its store, or of the receiver of its calls.
+    pub(super) role: String,
+    /// Whether its rows are keys of Redis.
+    pub(super) has_keys: bool,
     /// The roles that write there.
     pub(super) writers: BTreeSet<String>,
     /// Its name in calls, if programs write to it over the network.
@@ -30,6 +32,13 @@ pub(super) struct Shelf {
     pub(super) sort: Sort,
     /// The values of each row, call or message, and how often it is there.
     pub(super) rows: Vec<(Values, u64)>,
+}
+
+impl Shelf {
+    /// Its name in writes, such as `db.orders`.
+    pub(super) fn place(&self) -> Option<String> {
+        Some(format!("{}.{}", self.role, self.object.as_ref()?))
+    }
 }
 
 #[derive(Clone, PartialEq, Eq)]
@@ -54,7 +63,18 @@ pub(super) struct Look {
     pub(super) unread: Vec<String>,
     /// By the name of their shelves, why such tables aren't.
     pub(super) left_out: BTreeMap<String, &'static str>,
-    pub(super) has_dead_letter_exchange: bool,
+}
+
+impl Look {
+    /// `roles` with all that they call.
+    pub(super) fn reached(&self, mut roles: BTreeSet<String>) -> BTreeSet<String> {
+        while let Some((_, called)) =
+            self.pairs.iter().find(|(from, to)| roles.contains(from) && !roles.contains(to))
+        {
+            roles.insert(called.clone());
+        }
+        roles
+    }
 }
 
 /// By store and table, the roles that write there.
@@ -137,6 +157,30 @@ impl Shelves {
         wire.outgoing = outgoing;
     }
 
+    /// The stores, and why some can't be read. They are kept once all can.
+    async fn open(&mut self) -> (Stores, Vec<String>) {
+        match self.stores.take() {
+            Some(stores) => (stores, Vec::new()),
+            None => self.application.open_stores().await,
+        }
+    }
+
+    /// The sequences of all databases.
+    pub(super) async fn sequences(&mut self) -> Vec<stores::Sequence> {
+        let (mut stores, unread) = self.open().await;
+        let all = stores.sequences().await;
+        self.stores = unread.is_empty().then_some(stores);
+        all
+    }
+
+    /// Lets `sequence` go on from `number`. Returns whether it does.
+    pub(super) async fn restart(&mut self, sequence: &stores::Sequence, number: u64) -> bool {
+        let (mut stores, unread) = self.open().await;
+        let is_done = stores.restart(sequence, number).await.is_ok();
+        self.stores = unread.is_empty().then_some(stores);
+        is_done
+    }
+
     pub(super) async fn look(&mut self, follower: &RefCell<Follower>) -> Result<Look, String> {
         self.tidy(&mut follower.borrow_mut().writers);
         {
@@ -146,10 +190,7 @@ impl Shelves {
                 writers.add(files::ROLE, table, trail.role(node));
             }
         }
-        let (mut stores, mut unread) = match self.stores.take() {
-            Some(stores) => (stores, Vec::new()),
-            None => self.application.open_stores().await,
-        };
+        let (mut stores, mut unread) = self.open().await;
         let (from_ns, written) = (now_ns(), BTreeSet::from_iter(follower.borrow().writers.0.keys().cloned()));
         let snapshot = stores.read_of(|role| role == files::ROLE || written.contains(role), true).await;
         let store_roles = stores.roles();
@@ -170,7 +211,8 @@ impl Shelves {
                 })
                 .collect();
             let shelf = Shelf {
-                name: name.to_string(),
+                role: topic.brokers.first().cloned().unwrap_or_default(),
+                has_keys: false,
                 writers: topic.producers.clone(),
                 object: None,
                 sort: Sort::Topic(name.clone()),
@@ -183,8 +225,7 @@ impl Shelves {
         let pairs = wire.pairs.iter().flat_map(|(from, to)| {
             self.application.twins(from).into_iter().map(move |from| (from, to.clone()))
         });
-        let (pairs, has_dead_letter_exchange) = (pairs.collect(), wire.context.has_dead_letter_exchange());
-        Ok(Look { from_ns, to_ns: now_ns(), shelves, pairs, unread, left_out, has_dead_letter_exchange })
+        Ok(Look { from_ns, to_ns: now_ns(), shelves, pairs: pairs.collect(), unread, left_out })
     }
 
     fn tables(
@@ -195,22 +236,26 @@ impl Shelves {
     ) -> BTreeMap<String, Shelf> {
         let brokers = BTreeSet::from_iter(follower.trail.topics.values().flat_map(|topic| &topic.brokers));
         let (local, mut shelves) = (self.application.wire.borrow().local.clone(), BTreeMap::new());
-        for (name, table) in snapshot.iter().filter(|(name, _)| !name.ends_with(STREAM)) {
-            let writers = follower.writers.of(table, brokers.contains(&table.role));
-            if writers.is_empty() {
+        // The entries of a stream that a group consumes aren't read.
+        for (name, table) in
+            snapshot.iter().filter(|(name, table)| !name.ends_with(STREAM) || table.caveat.is_none())
+        {
+            let has_keys = table.rows.values().any(|row| row.redis_key().is_some());
+            let is_in_broker = brokers.contains(&table.role);
+            let writers = follower.writers.of(table, is_in_broker && has_keys);
+            // Work may wait in a key that only scripts write.
+            if writers.is_empty() && !is_in_broker {
                 continue;
             }
             let sort = if local.borrow().files.is_log(name) { Sort::Log } else { Sort::Table };
             let noun = match name.strip_prefix(FILES) {
                 Some(path) if sort == Sort::Log => format!("line in {path}"),
                 Some(path) => format!("file in {path}"),
-                None if table.rows.values().any(|row| row.redis_key().is_some()) => {
-                    format!("value in {name}")
-                }
+                None if has_keys => format!("value in {name}"),
                 None => format!("row in {name}"),
             };
             if let Some(caveat) = table.caveat.filter(|_| table.lifetime.is_none_or(|left| left < LASTING)) {
-                left_out.insert(noun, caveat);
+                left_out.extend((!writers.is_empty()).then_some((noun, caveat)));
                 continue;
             }
             let is_remote = follower.deployment.of_role(&table.role).next().is_some();
@@ -218,7 +263,8 @@ impl Shelves {
             shelves.insert(
                 noun,
                 Shelf {
-                    name: name.clone(),
+                    role: table.role.clone(),
+                    has_keys,
                     writers,
                     object: is_remote.then(|| table.object.clone()),
                     sort,
@@ -238,12 +284,14 @@ impl Shelves {
         for entry in self.application.calls(|to| !keeps(to)) {
             let name = entry.part.name();
             let shelf = shelves.entry(format!("call of {name}")).or_insert_with(|| {
-                let writers = wire.outgoing.iter().filter(|call| call.name == name).map(|call| &call.from);
+                let calls = wire.outgoing.iter().filter(|call| call.name == name);
+                let role = calls.clone().next().map(|call| call.to.clone()).unwrap_or_default();
+                let writers = calls.map(|call| &call.from);
                 let writers = BTreeSet::from_iter(writers)
                     .into_iter()
                     .flat_map(|role| self.application.twins(role))
                     .collect();
-                Shelf { name: name.to_owned(), writers, object: None, sort: Sort::Calls, rows: Vec::new() }
+                Shelf { role, has_keys: false, writers, object: None, sort: Sort::Calls, rows: Vec::new() }
             });
             shelf.rows.push((Rc::new(entry.fields), 1));
         }

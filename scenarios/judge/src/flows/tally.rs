@@ -1,91 +1,235 @@
 //! Counts the effects of each message in the end.
 
+use super::Follower;
+use super::filters::{Skip, Successes};
 use super::flow::{Effect, Flow};
 use super::heard::value;
-use super::names::{LONG, Names};
-use super::shelves::{Look, Sort, occurrences};
+use super::names::Names;
+use super::shelves::{Look, occurrences};
 use super::trail::{Message, Trail};
-use sim::history::{Fact, Hop, Limit};
+use super::whereabouts::Whereabouts;
+use sim::history::{Fact, Limit};
 use sim::text::counted;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A field with at most this many values says of which kind a message is.
-const KINDS_MOST: usize = 8;
-
-/// The tallies of the messages that were sent until `owed_ns`, where some are instead, and which can't be judged.
-pub(super) fn all(trail: &Trail, flows: &[Flow], look: &Look, owed_ns: u64) -> Vec<Fact> {
-    let (mut facts, mut explained) = (Vec::new(), BTreeSet::new());
-    for flow in flows {
-        let own =
-            Vec::from_iter(trail.messages.iter().enumerate().filter(|(_, one)| *one.topic == *flow.topic));
-        let mut lacking = BTreeSet::new();
-        for effect in &flow.effects {
-            if let Some(why) = look.left_out.get(&effect.name) {
-                let reason = format!("in the end, no {} can be read, since {why}", effect.name);
-                facts.push(Fact::Unfollowed { topic: flow.topic.clone(), reason });
-                continue;
-            }
-            let (found, reused) = counts(&own, effect, look);
-            facts.extend((reused > 0).then(|| Fact::Unfollowed {
-                topic: flow.topic.clone(),
-                reason: format!(
-                    "its producer reuses the ID of {}, so a missing {} may be a loss: give each message an ID of its own",
-                    counted(reused, "message"),
-                    effect.name
-                ),
-            }));
-            let is_owed = |one: &Message| {
-                (flow.from_ns..=owed_ns).contains(&one.sent_ns) && effect.is_due(one) && !one.is_poison
-            };
-            let successes = LazyCell::new(|| {
-                Successes::of(
-                    found
-                        .iter()
-                        .filter(|(_, times)| *times > 0)
-                        .map(|(index, _)| &trail.messages[*index])
-                        .filter(|one| !one.is_poison),
-                )
-            });
-            let mut unlike = 0_usize;
-            for (index, times) in found.iter().copied().filter(|(index, _)| is_owed(&trail.messages[*index]))
-            {
-                let is_missing = times < effect.times && effect.limit != Limit::AtMost;
-                if is_missing
-                    && trail.messages[index].is_finished
-                    && successes.are_unlike(&trail.messages[index])
-                {
-                    unlike += 1;
-                    continue;
-                }
-                lacking.extend(is_missing.then_some(index));
-                facts.push(Fact::Tally { message: index as u64, effect: effect.title(), times });
-            }
-            facts.extend((unlike > 0).then(|| Fact::Unfollowed {
-                topic: flow.topic.clone(),
-                reason: format!(
-                    "its consumer may skip {} on purpose, since none with such values has a {}",
-                    counted(unlike, "message"),
-                    effect.name
-                ),
-            }));
-        }
-        facts.extend(set_aside(trail, flow, look, &lacking));
-        explained.extend(flow.usual.keys().cloned());
-    }
-    // Messages of a consumer that begin only with the faults are retries or dead letters.
-    let consumers = BTreeSet::from_iter(flows.iter().flat_map(|flow| &flow.consumers));
-    let new = trail.topics.iter().filter(|(name, topic)| {
-        !explained.contains(&format!("message in {name}"))
-            && !topic.producers.iter().all(|role| consumers.contains(role))
-    });
-    let reason = "its first message came after the flows were learned: let its producer send more often";
-    facts
-        .extend(new.map(|(name, _)| Fact::Unfollowed { topic: name.to_string(), reason: reason.to_owned() }));
-    facts
+/// What one look shows.
+#[derive(Default)]
+pub(super) struct Count {
+    /// The tallies of the owed messages, where some are instead, and which can't be judged.
+    pub(super) facts: Vec<Fact>,
+    /// Whether further messages may show that a consumer skips some on purpose.
+    pub(super) awaits_witness: bool,
+    /// Whether a lease or a retry may still bring a message back.
+    pub(super) is_due: bool,
 }
 
-fn names<'a>(messages: impl Iterator<Item = (usize, &'a Message)>, path: &str) -> Names {
+/// What all looks since the faults have shown.
+#[derive(Default)]
+pub(super) struct Counter {
+    /// Later messages aren't owed.
+    owed_ns: u64,
+    /// By message and effect, the most that a look has found.
+    most: BTreeMap<(usize, String), u64>,
+    /// The effects whose entries the programs remove or overwrite by themselves.
+    fleeting: BTreeSet<String>,
+    /// Whether so much time passes that keys expire.
+    pub(super) is_long: bool,
+}
+
+impl Counter {
+    pub(super) fn new(owed_ns: u64) -> Self {
+        Self { owed_ns, ..Self::default() }
+    }
+
+    pub(super) fn count(&mut self, follower: &Follower, flows: &[Flow], look: &Look) -> Count {
+        let (trail, mut count) = (&follower.trail, Count::default());
+        for flow in flows {
+            let own = Vec::from_iter(
+                trail.messages.iter().enumerate().filter(|(_, one)| *one.topic == *flow.topic),
+            );
+            let mut lacking = BTreeSet::new();
+            for effect in &flow.effects {
+                match look.left_out.get(&effect.name).filter(|_| !self.is_long) {
+                    Some(why) => {
+                        count.doubt(flow, format!("in the end, no {} can be read, since {why}", effect.name))
+                    }
+                    None => {
+                        let found = self.found(&own, (flow, effect), look, &mut count);
+                        lacking.extend(self.tally(trail, (flow, effect), &found, &mut count));
+                    }
+                }
+            }
+            let owed = Vec::from_iter(own.into_iter().filter(|(_, one)| self.is_owed(flow, one)));
+            let whereabouts = Whereabouts::of(follower, flow, look, &owed, &lacking);
+            count.is_due |= whereabouts.is_due;
+            count.facts.extend(whereabouts.hops);
+        }
+        // Messages of a consumer that begin only with the faults are retries or dead letters.
+        let consumers = BTreeSet::from_iter(flows.iter().flat_map(|flow| &flow.consumers));
+        let new = trail.topics.iter().filter(|(name, topic)| {
+            !flows.iter().any(|flow| flow.usual.contains_key(&format!("message in {name}")))
+                && !topic.producers.iter().all(|role| consumers.contains(role))
+        });
+        let reason = "its first message came after the flows were learned: let its producer send more often";
+        count.facts.extend(
+            new.map(|(name, _)| Fact::Unfollowed { topic: name.to_string(), reason: reason.to_owned() }),
+        );
+        count
+    }
+
+    fn is_owed(&self, flow: &Flow, message: &Message) -> bool {
+        (flow.from_ns..=self.owed_ns).contains(&message.sent_ns) && !message.is_poison
+    }
+
+    /// How often each of `messages` has had `effect`.
+    fn found(
+        &mut self,
+        messages: &[(usize, &Message)],
+        (flow, effect): (&Flow, &Effect),
+        look: &Look,
+        count: &mut Count,
+    ) -> Vec<(usize, u64)> {
+        let (mut found, reused) = counts(messages, effect, look);
+        if reused > 0 {
+            let (reused, name) = (counted(reused, "message"), &effect.name);
+            count.doubt(flow, format!(
+                "its producer reuses the ID of {reused}, so a missing {name} may be a loss: give each message an ID of its own"
+            ));
+        }
+        for (index, times) in &mut found {
+            let most = self.most.entry((*index, effect.name.clone())).or_default();
+            // No fault is at work between two looks.
+            if *times < *most && !self.is_long {
+                self.fleeting.insert(effect.name.clone());
+            }
+            *most = (*times).max(*most);
+            *times = *most;
+        }
+        let message = |index: usize| messages[messages.partition_point(|(own, _)| *own < index)].1;
+        if self.fleeting.contains(&effect.name) {
+            for (index, times) in &mut found {
+                *times = (*times).max(if commits(message(*index), effect).next().is_some() {
+                    effect.times
+                } else {
+                    0
+                });
+            }
+        }
+        if effect.varies {
+            let sets = Sets::of(effect, found.iter().map(|(index, times)| (message(*index), *times)));
+            for (index, times) in &mut found {
+                let known = sets.count(message(*index), *times);
+                if known.is_none() && self.is_owed(flow, message(*index)) {
+                    count.doubt(flow, format!(
+                        "the number of each message's {} varies, so it can't show whether a repeated delivery doubled one",
+                        effect.title()
+                    ));
+                }
+                *times = known.unwrap_or(1);
+            }
+        }
+        found
+    }
+
+    /// Records how often the owed messages have had `effect`, and returns those that lack it.
+    fn tally(
+        &self,
+        trail: &Trail,
+        (flow, effect): (&Flow, &Effect),
+        found: &[(usize, u64)],
+        count: &mut Count,
+    ) -> Vec<usize> {
+        let all = || found.iter().map(|(index, times)| (&trail.messages[*index], *times > 0));
+        let successes = LazyCell::new(|| Successes::of(flow, effect, all(), self.owed_ns));
+        let (mut lacking, mut unlike, mut filters) = (Vec::new(), 0_usize, BTreeSet::new());
+        for (index, times) in found.iter().copied() {
+            let message = &trail.messages[index];
+            if !self.is_owed(flow, message) || !effect.is_due(message) {
+                continue;
+            }
+            let is_missing = times < effect.times && effect.limit != Limit::AtMost;
+            match is_missing.then(|| successes.skip(message)).flatten() {
+                Some(Skip::Shown(path)) => drop(filters.insert(path)),
+                Some(Skip::Guessed) => unlike += 1,
+                None => {
+                    lacking.extend(is_missing.then_some(index));
+                    count.facts.push(Fact::Tally { message: index as u64, effect: effect.title(), times });
+                }
+            }
+        }
+        count.facts.extend(filters.into_iter().map(|path| Fact::NoFlow {
+            topic: format!("{} with an unusual `{path}`", flow.topic),
+            reason: format!("such messages have no {} without faults either", effect.name),
+        }));
+        if unlike > 0 {
+            let (unlike, name) = (counted(unlike, "message"), &effect.name);
+            count.awaits_witness = true;
+            count.doubt(
+                flow,
+                format!(
+                    "its consumer may skip {unlike} on purpose, since none with such values has a {name}"
+                ),
+            );
+        }
+        lacking
+    }
+}
+
+impl Count {
+    pub(super) fn doubt(&mut self, flow: &Flow, reason: String) {
+        let doubt = Fact::Unfollowed { topic: flow.topic.clone(), reason };
+        self.facts.extend((self.facts.last() != Some(&doubt)).then_some(doubt));
+    }
+}
+
+fn commits<'a>(message: &'a Message, effect: &'a Effect) -> impl Iterator<Item = &'a super::trail::Commit> {
+    message.commits.iter().filter(|commit| Some(&commit.place) == effect.place.as_ref())
+}
+
+/// What the messages that were delivered once show of an effect whose number varies.
+struct Sets<'a> {
+    effect: &'a Effect,
+    /// The most entries of one of them.
+    most: u64,
+    /// Whether each write has made one entry.
+    is_one_each: bool,
+}
+
+impl<'a> Sets<'a> {
+    fn of<'b>(effect: &'a Effect, found: impl Iterator<Item = (&'b Message, u64)>) -> Self {
+        let once = Vec::from_iter(found.filter(|(message, times)| message.deliveries == 1 && *times > 0));
+        let alike =
+            once.iter().filter(|(message, times)| commits(message, effect).count() as u64 == *times).count();
+        // A fault may take the answer to a write.
+        Self {
+            effect,
+            most: once.iter().map(|(_, times)| *times).max().unwrap_or(0),
+            is_one_each: 10 * alike >= 9 * once.len(),
+        }
+    }
+
+    /// How many sets the entries of `message` are; `None` if a later delivery may have completed the set of an earlier one.
+    fn count(&self, message: &Message, found: u64) -> Option<u64> {
+        let own = Vec::from_iter(commits(message, self.effect));
+        let longest =
+            own.chunk_by(|one, other| one.delivery == other.delivery).map(<[_]>::len).max().unwrap_or(0);
+        let repeats = || {
+            own.iter().any(|one| {
+                own.iter().any(|other| other.delivery > one.delivery && other.likeness == one.likeness)
+            })
+        };
+        match () {
+            () if found <= 1 || message.deliveries <= 1 || self.is_one_each && found <= longest as u64 => {
+                Some(found.min(1))
+            }
+            () if found > self.most || self.is_one_each && repeats() => Some(2),
+            () => None,
+        }
+    }
+}
+
+pub(super) fn names<'a>(messages: impl Iterator<Item = (usize, &'a Message)>, path: &str) -> Names {
     let mut names = Names::default();
     for (index, message) in messages {
         value(&message.values, path).into_iter().for_each(|name| names.add(name, index));
@@ -127,87 +271,4 @@ fn counts(messages: &[(usize, &Message)], effect: &Effect, look: &Look) -> (Vec<
     };
     let counts = messages.iter().filter_map(count).collect();
     (counts, reused)
-}
-
-/// A hop for each of the `lacking` messages whose ID its consumers have put where it never is without faults.
-fn set_aside(trail: &Trail, flow: &Flow, look: &Look, lacking: &BTreeSet<usize>) -> Vec<Fact> {
-    let Some(path) = flow.naming.path.as_deref().filter(|_| !lacking.is_empty()) else { return Vec::new() };
-    let names = names(lacking.iter().map(|index| (*index, &trail.messages[*index])), path);
-    let mut places = BTreeMap::new();
-    for (place, shelf) in &look.shelves {
-        let (usual, is_own) = (flow.usual.get(place), shelf.sort == Sort::Topic(flow.topic.as_str().into()));
-        if usual == Some(&true)
-            || is_own
-            || shelf.sort == Sort::Log
-            || shelf.writers.is_disjoint(&flow.direct)
-        {
-            continue;
-        }
-        let found =
-            occurrences(shelf, &names, |_, _| true).into_values().flatten().filter(|(_, times)| *times > 0);
-        // A short ID is anywhere by chance.
-        for (name, _) in found.filter(|(name, _)| name.len() >= LONG || usual.is_none()) {
-            places.extend(names.messages(name).iter().map(|index| (*index, place)));
-        }
-    }
-    let hop = |(index, place): (usize, &String)| Fact::Hop {
-        message: index as u64,
-        step: Hop::SetAside,
-        party: String::new(),
-        place: place.clone(),
-        at_ns: look.from_ns,
-    };
-    places.into_iter().map(hop).collect()
-}
-
-/// The least and the greatest of some numbers.
-type Bounds = (f64, f64);
-
-/// The values of the messages that have had an effect. A consumer may drop others on purpose, such as refunds or large amounts.
-struct Successes<'a> {
-    /// By path, its values if there are few, and their range if they are numbers.
-    paths: BTreeMap<&'a str, (BTreeSet<&'a str>, Option<Bounds>)>,
-    count: usize,
-    last_ns: u64,
-}
-
-impl<'a> Successes<'a> {
-    fn of(messages: impl Iterator<Item = &'a Message>) -> Self {
-        let mut all = Self { paths: BTreeMap::new(), count: 0, last_ns: 0 };
-        for message in messages {
-            (all.count, all.last_ns) = (all.count + 1, message.sent_ns);
-            for (path, text) in
-                message.values.iter().filter_map(|(path, text)| Some((path, text.as_deref()?)))
-            {
-                let number = text.parse::<f64>().ok();
-                let (kinds, range) =
-                    all.paths.entry(path).or_insert((BTreeSet::new(), number.map(|number| (number, number))));
-                kinds.extend((kinds.len() <= KINDS_MOST).then_some(text));
-                *range =
-                    range.zip(number).map(|((least, most), number)| (least.min(number), most.max(number)));
-            }
-        }
-        all
-    }
-
-    fn are_unlike(&self, message: &Message) -> bool {
-        let is_unlike = |(path, text): &(String, Option<String>)| {
-            let (Some((kinds, range)), Some(text)) = (self.paths.get(path.as_str()), text) else {
-                return true;
-            };
-            match range.zip(text.parse::<f64>().ok()) {
-                // A counter or a time that is out of range only shows that no later message has succeeded.
-                Some(((least, most), number)) => {
-                    !(least..=most).contains(&number) && message.sent_ns < self.last_ns
-                }
-                None => {
-                    kinds.len() <= KINDS_MOST
-                        && kinds.len() * 3 <= self.count
-                        && !kinds.contains(text.as_str())
-                        && !text.contains(':')
-                }
-            }
-        };
-        message.values.iter().any(is_unlike)
-    }
 }

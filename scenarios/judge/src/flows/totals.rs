@@ -74,6 +74,7 @@ impl Total {
         let mut totals = BTreeMap::new();
         for (name, (shelf, _)) in &last.totals {
             if flow.usual.get(shelf) == Some(&true) && flow.effects.iter().any(|effect| effect.name == *shelf)
+                || look.shelves[shelf].writers.is_empty()
                 || !look.shelves[shelf].writers.is_subset(&flow.direct)
             {
                 continue;
@@ -82,6 +83,7 @@ impl Total {
                 [1, -1].map(|sign| Self {
                     name: name.clone(),
                     shelf: shelf.clone(),
+                    place: look.shelves[shelf].place(),
                     path: path.clone(),
                     sign,
                     base: 0,

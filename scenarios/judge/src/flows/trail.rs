@@ -1,9 +1,11 @@
 //! Ties sends, confirmations, deliveries, writes and acknowledgements to the messages that they are about.
 
+use super::carried::{Carriers, Route};
 use super::heard::{Heard, Values, What, Write, is_secret, value};
-use super::names::Names;
+use super::names::{LONG, Names};
+use super::words::{UUID_LETTERS, is_uuid};
 use decode::broker::{Content, Delivered, Destination, Event, Outcome, Place, Sent, Settled, Which};
-use invariants::messages::{SCALABLE, first_of};
+use invariants::messages::{Framework, SCALABLE, first_of};
 use sim::history::{Channel, Digest, Fact, Hop, NodeIndex};
 use sim::plan::NodePlan;
 use sim::stack::Deployment;
@@ -14,7 +16,8 @@ use std::rc::Rc;
 const LETTERS_MAX: usize = 80;
 /// From this length on, a part of a topic that has a digit is an ID.
 const ID_LETTERS_MIN: usize = 16;
-const UUID_LETTERS: usize = 36;
+/// A consumer that still gets messages this long after one has finished with that.
+const WORK_NS: u64 = 5_000_000_000;
 
 /// How the messages of a flow are told apart.
 #[derive(Clone, Default)]
@@ -34,18 +37,22 @@ pub(super) struct Topic {
     pub(super) first_delivery_ns: Option<u64>,
     /// Whether its broker waits for acknowledgements.
     pub(super) is_acknowledged: bool,
+    /// The table or the pattern of the key that holds its messages, if a store does.
+    pub(super) object: Option<String>,
+    pub(super) framework: Option<&'static Framework>,
     names: Names,
     /// Its first send, and the broker that got it.
     first: (Sent, NodeIndex),
 }
 
+#[derive(Default)]
 pub(super) struct Message {
     pub(super) topic: Rc<str>,
     pub(super) values: Values,
     pub(super) sent_ns: u64,
-    digest: Digest,
-    /// The node and process that have sent it last.
-    sender: (NodeIndex, Option<u32>),
+    digest: Option<Digest>,
+    /// The process that has sent it last.
+    sender: Option<Process>,
     /// The number of faults that were over when it was first sent, and whether one was active.
     faults: (u64, bool),
     /// How often the broker has accepted it as a new message, or got it without being asked to confirm it.
@@ -54,6 +61,13 @@ pub(super) struct Message {
     pub(super) is_confirmed: bool,
     /// The nodes that have got it.
     pub(super) receivers: Vec<NodeIndex>,
+    /// The number of its deliveries, the process that has got the last, and when.
+    pub(super) deliveries: usize,
+    holder: Option<(Process, u64)>,
+    /// The writes with its ID that have changed something.
+    pub(super) commits: Vec<Commit>,
+    /// When a consumer first got past it.
+    pub(super) passed_ns: Option<u64>,
     /// Whether its last delivery is settled for good.
     pub(super) is_finished: bool,
     pub(super) is_dead_letter: bool,
@@ -61,6 +75,18 @@ pub(super) struct Message {
     is_written: bool,
     /// Whether it is poison, or may have been made from poison, or hogwash has disturbed it in another way.
     pub(super) is_poison: bool,
+}
+
+/// A node, and the number of its process.
+type Process = (NodeIndex, Option<u32>);
+
+pub(super) struct Commit {
+    /// Such as `db.orders`.
+    pub(super) place: String,
+    /// The number of the message's deliveries before it.
+    pub(super) delivery: usize,
+    /// Equal for writes that differ only in IDs and times.
+    pub(super) likeness: Digest,
 }
 
 /// What waits for the end of a transaction.
@@ -72,7 +98,9 @@ struct Transaction {
     settled: Vec<Settled>,
 }
 
+#[derive(Default)]
 pub(super) struct Trail {
+    pub(super) carriers: Carriers,
     nodes: Vec<NodePlan>,
     /// By topic, the flows, whose facts are told. The messages of other topics are known by their content.
     flows: BTreeMap<String, Naming>,
@@ -85,6 +113,10 @@ pub(super) struct Trail {
     deliveries: BTreeMap<u64, usize>,
     /// By the consumer's role and place, the messages that aren't settled.
     unsettled: BTreeMap<(String, Place), usize>,
+    /// Those whose last acknowledgement has settled them, unless the broker says otherwise.
+    acknowledged: BTreeMap<(String, Place), usize>,
+    /// By process, when it last got a message.
+    served_ns: BTreeMap<Process, u64>,
     transactions: BTreeMap<u64, Transaction>,
     /// By node, the message that it has sent last.
     latest: BTreeMap<NodeIndex, usize>,
@@ -95,8 +127,12 @@ pub(super) struct Trail {
     facts: Vec<Fact>,
 }
 
-/// The name of `destination`, without the IDs in it, such as that of `orders.17`.
 pub(super) fn topic_of(destination: &Destination) -> String {
+    general(&destination.to_string())
+}
+
+/// `name` without the IDs in it, such as that of `orders.17`.
+pub(super) fn general(name: &str) -> String {
     let is_separator = |letter: char| ".:/".contains(letter);
     let general = |piece: &str| {
         let part = piece.trim_end_matches(is_separator);
@@ -109,20 +145,20 @@ pub(super) fn topic_of(destination: &Destination) -> String {
         let is_id = digits > 0 && (digits == part.len() || part.len() >= ID_LETTERS_MIN && digits > 3);
         if is_id { format!("*{}", &piece[part.len()..]) } else { piece.to_owned() }
     };
-    destination.to_string().split_inclusive(is_separator).map(general).collect()
-}
-
-fn is_uuid(bytes: &[u8]) -> bool {
-    let fits = |(at, byte): (usize, &u8)| {
-        if [8, 13, 18, 23].contains(&at) { *byte == b'-' } else { byte.is_ascii_hexdigit() }
-    };
-    bytes.iter().enumerate().all(fits)
+    name.split_inclusive(is_separator).map(general).collect()
 }
 
 /// A broker may add headers, so they count only if there is nothing else.
 fn digest(Content { key, headers, payload }: &Content) -> Digest {
     let fields = headers.iter().filter(|_| payload.is_empty()).map(|(_, value)| value.as_slice());
     Digest::of(&Vec::from_iter(key.as_deref().into_iter().chain(fields).chain([payload.as_slice()])).join(&0))
+}
+
+/// The digest of a write without its long values, which may be new in each attempt.
+fn likeness(text: &str) -> Digest {
+    let words = text.split(|letter: char| !letter.is_alphanumeric() && !"-:.".contains(letter));
+    let is_steady = |word: &&str| word.len() < LONG || !word.contains(|letter: char| letter.is_ascii_digit());
+    Digest::of(Vec::from_iter(words.filter(is_steady)).join(" ").as_bytes())
 }
 
 impl Message {
@@ -148,30 +184,27 @@ impl Message {
 }
 
 impl Trail {
-    pub(super) fn new(deployment: &Deployment, flows: BTreeMap<String, Naming>) -> Self {
-        let (topics, messages, unreadable, sends, deliveries, unsettled, transactions, latest, facts) =
-            Default::default();
+    pub(super) fn new(deployment: &Deployment, flows: BTreeMap<String, Naming>, routes: Vec<Route>) -> Self {
         let as_first = |node: &NodePlan| NodePlan {
             role: first_of(&node.role, deployment.setting(SCALABLE)).to_owned(),
             ..node.clone()
         };
-        let (nodes, poison, is_poisoned) =
-            (deployment.nodes.iter().map(as_first).collect(), BTreeMap::new(), false);
-        Self {
-            nodes,
-            flows,
-            topics,
-            messages,
-            unreadable,
-            sends,
-            deliveries,
-            unsettled,
-            transactions,
-            latest,
-            poison,
-            is_poisoned,
-            facts,
-        }
+        let nodes = deployment.nodes.iter().map(as_first).collect();
+        Self { nodes, flows, carriers: Carriers::new(routes), ..Self::default() }
+    }
+
+    /// The topic whose messages are in this table or key of a store.
+    pub(super) fn topic_at(&self, store: &str, object: &str) -> Option<(&Rc<str>, &Topic)> {
+        self.topics
+            .iter()
+            .find(|(_, topic)| topic.object.as_deref() == Some(object) && topic.brokers.contains(store))
+    }
+
+    /// Whether the process that has got `message` last has lived long enough to finish it.
+    pub(super) fn has_gone_on(&self, message: &Message) -> bool {
+        message.holder.is_some_and(|(process @ (node, number), at_ns)| {
+            sim::control::process(node) == number || self.served_ns[&process] > at_ns + WORK_NS
+        })
     }
 
     pub(super) fn take_facts(&mut self) -> Vec<Fact> {
@@ -209,11 +242,19 @@ impl Trail {
         self.transactions.values().flat_map(|open| &open.confirmed).map(|(index, _)| *index).collect()
     }
 
-    pub(super) fn hear(&mut self, heard: &Heard) {
+    /// Returns the steps that `heard` shows by its values alone.
+    pub(super) fn hear(&mut self, heard: &Heard) -> Vec<Heard> {
+        self.take(heard);
+        let steps = self.carriers.steps(heard, &self.nodes);
+        steps.iter().for_each(|step| self.take(step));
+        steps
+    }
+
+    fn take(&mut self, heard: &Heard) {
         match &heard.what {
             What::Broker(Event::Sent(sent), values) => self.send(heard, (sent, values), None),
             What::Poison(sent, values, name) => self.send(heard, (sent, values), Some(name)),
-            What::Door(_) => {}
+            What::Door(_) | What::Error | What::Claim | What::Bytes(_) => {}
             What::Broker(Event::Confirmed { sent, place }, _) => match self.sends.get(sent).copied() {
                 Some((message, None)) => self.confirm(heard, message, place.as_ref()),
                 Some((message, Some(open))) => {
@@ -232,6 +273,14 @@ impl Trail {
                 Some(open) => self.transactions.entry(open).or_default().settled.push(settled.clone()),
                 None => self.settle(heard, settled),
             },
+            What::Broker(Event::Ignored(place), _) => {
+                let key = (self.role(heard.client).to_owned(), place.clone());
+                if let Some(index) = self.acknowledged.remove(&key) {
+                    self.unsettled.insert(key, index);
+                    self.messages[index].is_finished = false;
+                    self.hop(heard, index, Hop::Ignored, "");
+                }
+            }
             What::Broker(Event::Committed(number), _) => {
                 let Transaction { confirmed, settled, .. } =
                     self.transactions.remove(number).unwrap_or_default();
@@ -240,7 +289,7 @@ impl Trail {
             }
             What::Broker(Event::Aborted(number), _) => {
                 for message in self.transactions.remove(number).unwrap_or_default().sent {
-                    self.hop(heard, message, Hop::Refused, "its transaction is aborted");
+                    self.hop(heard, message, Hop::Aborted, "");
                 }
             }
             What::Broker(Event::Unreadable(why), _) => drop(self.unreadable.insert(why)),
@@ -259,8 +308,8 @@ impl Trail {
         let index = *self.topics.get(topic)?.names.messages(name).last()?;
         let (earlier, naming) = (&self.messages[index], self.flows.get(topic));
         // Its confirmation may have been lost, or its producer killed before it took note of that.
-        let has_moved_on =
-            earlier.sender == (heard.client, heard.process) && self.latest.get(&heard.client) != Some(&index);
+        let has_moved_on = earlier.sender == Some((heard.client, heard.process))
+            && self.latest.get(&heard.client) != Some(&index);
         // A consumer puts it back, with a count of its attempts.
         let is_retry = earlier.receivers.iter().any(|node| self.role(*node) == self.role(heard.client));
         let is_repeat = match naming.filter(|naming| naming.path.is_some()) {
@@ -268,7 +317,7 @@ impl Trail {
             Some(naming) => {
                 naming.is_derived
                     || is_retry
-                    || earlier.digest == digest && !(has_moved_on && earlier.is_calm())
+                    || earlier.digest == Some(digest) && !(has_moved_on && earlier.is_calm())
             }
             None => false,
         };
@@ -288,11 +337,14 @@ impl Trail {
             || repeated.map_or(self.is_poisoned && is_derived, |index| self.messages[index].is_poison);
         let known = self.topics.get_key_value(name_of_topic.as_str()).map(|(known, _)| known.clone());
         let key = known.unwrap_or_else(|| name_of_topic.into());
-        let topic = self.topics.entry(key.clone()).or_insert_with(|| Topic::new(sent, heard.server));
+        let topic = self
+            .topics
+            .entry(key.clone())
+            .or_insert_with(|| Topic::new(sent, heard.server, self.carriers.route(&key)));
         for (roles, node) in [(&mut topic.producers, heard.client), (&mut topic.brokers, heard.server)] {
             roles.insert(self.nodes[node.0 as usize].role.clone());
         }
-        let (index, sender) = (repeated.unwrap_or(self.messages.len()), (heard.client, heard.process));
+        let (index, sender) = (repeated.unwrap_or(self.messages.len()), Some((heard.client, heard.process)));
         if repeated.is_none() {
             topic.names.add(&name, index);
             self.poison.extend(poison.map(|_| (digest, index)));
@@ -305,25 +357,17 @@ impl Trail {
                     name.map_or_else(|| format!("#{index}"), |name| crate::secrets::cut(name, LETTERS_MAX));
                 self.facts.push(Fact::Message { message: index as u64, topic: key.to_string(), name });
             }
-            let (places, receivers, is_confirmed, is_finished, is_dead_letter, is_written, copies) =
-                Default::default();
             let (values, sent_ns, faults) =
                 (values.clone(), heard.at_ns, (sim::fault::ended(), sim::fault::are_active()));
+            let digest = Some(digest);
             self.messages.push(Message {
                 topic: key,
                 values,
                 sent_ns,
                 digest,
-                sender,
                 faults,
-                copies,
-                places,
-                is_confirmed,
-                receivers,
-                is_finished,
-                is_dead_letter,
-                is_written,
                 is_poison,
+                ..Message::default()
             });
             self.latest.insert(heard.client, index);
         }
@@ -385,7 +429,14 @@ impl Trail {
         if !message.receivers.contains(&heard.client) {
             message.receivers.push(heard.client);
         }
+        message.deliveries += 1;
+        message.holder = Some(((heard.client, heard.process), heard.at_ns));
+        self.served_ns.insert((heard.client, heard.process), heard.at_ns);
         if let Some(topic) = self.topics.get_mut(&message.topic) {
+            // No acknowledgement will show there.
+            message.is_written |= topic.channel == Channel::Carried;
+            message.passed_ns =
+                message.passed_ns.or((message.is_written || message.is_finished).then_some(heard.at_ns));
             topic.consumers.entry(role.clone()).or_insert(message.sent_ns);
             topic.first_delivery_ns.get_or_insert(heard.at_ns);
             topic.is_acknowledged |= delivered.needs_acknowledgement;
@@ -404,7 +455,12 @@ impl Trail {
         let key = |place: &Place| (role.clone(), place.clone());
         let settled = match which {
             Which::Delivery(number) => Vec::from_iter(self.deliveries.remove(number)),
-            Which::At(place) => Vec::from_iter(self.unsettled.remove(&key(place))),
+            Which::At(place) => {
+                let index = self.unsettled.remove(&key(place));
+                self.acknowledged.remove(&key(place));
+                self.acknowledged.extend(index.map(|index| (key(place), index)));
+                Vec::from_iter(index)
+            }
             Which::UpTo(place) => {
                 let range = key(&Place { offset: 0, sequence: None, ..place.clone() })..=key(place);
                 let keys = Vec::from_iter(self.unsettled.range(range).map(|(key, _)| key.clone()));
@@ -419,6 +475,7 @@ impl Trail {
         };
         for index in settled {
             self.messages[index].is_finished = hop != Hop::Requeued;
+            self.messages[index].passed_ns.get_or_insert(heard.at_ns);
             self.messages[index].is_dead_letter |= hop == Hop::SetAside;
             self.hop(heard, index, hop, place);
         }
@@ -426,6 +483,14 @@ impl Trail {
 
     fn write(&mut self, heard: &Heard, write: &Write, hop: Hop) {
         let role = self.role(heard.client);
+        // A push to a queue is a message of its own, whose hops tell of it.
+        if write.is_push
+            && self
+                .topic_at(self.role(heard.server), &write.object)
+                .is_some_and(|(_, topic)| !topic.consumers.is_empty())
+        {
+            return;
+        }
         let consumed = self
             .topics
             .iter()
@@ -440,13 +505,17 @@ impl Trail {
         let is_at_work = |(index, length): &(usize, usize)| {
             let message = &self.messages[*index];
             message.receivers.contains(&heard.client)
-                && (*length >= super::names::LONG
-                    || !message.is_finished
-                    || *index + 2 >= self.messages.len())
+                && (*length >= LONG || !message.is_finished || *index + 2 >= self.messages.len())
         };
         let place = format!("{}.{}", self.role(heard.server), write.object);
         for index in BTreeSet::from_iter(named.filter(is_at_work).map(|(index, _)| index)) {
-            self.messages[index].is_written = true;
+            let message = &mut self.messages[index];
+            message.is_written = true;
+            message.passed_ns.get_or_insert(heard.at_ns);
+            if hop == Hop::Committed && !write.is_void.get() {
+                let (place, delivery) = (place.clone(), message.deliveries);
+                message.commits.push(Commit { place, delivery, likeness: likeness(&write.text) });
+            }
             self.hop(heard, index, hop, &place);
         }
     }
@@ -465,8 +534,9 @@ impl Trail {
 }
 
 impl Topic {
-    fn new(sent: &Sent, broker: NodeIndex) -> Self {
+    fn new(sent: &Sent, broker: NodeIndex, route: Option<&Route>) -> Self {
         let channel = match sent.destination {
+            _ if route.is_some() => Channel::Carried,
             Destination::Topic(_) => Channel::Topic,
             Destination::Route { .. } => Channel::Queue,
             Destination::Stream(_) => Channel::Stream,
@@ -474,8 +544,14 @@ impl Topic {
             Destination::Subject(_) | Destination::Channel(_) => Channel::Broadcast,
         };
         let (producers, brokers, consumers, is_acknowledged, names, first_delivery_ns) = Default::default();
+        let key = matches!(channel, Channel::Stream | Channel::List)
+            .then(|| decode::pattern(&sent.destination.to_string()));
+        let fields = sent.content.headers.iter().flat_map(|(name, value)| [name.as_bytes(), value]);
+        let text = Vec::from_iter(fields.chain([&*sent.content.payload])).join(&b' ');
         Self {
             channel,
+            object: key.or_else(|| Some(route?.object.clone())),
+            framework: Framework::of_message(&String::from_utf8_lossy(&text)),
             producers,
             brokers,
             consumers,

@@ -68,6 +68,18 @@ impl Dialect for Mysql {
     const SESSION: &[&str] = &[
         "set session group_concat_max_len = 1000000000, foreign_key_checks = 0, sql_mode = 'NO_AUTO_VALUE_ON_ZERO'",
     ];
+    const SEQUENCES: &str = "select concat('[', coalesce(group_concat(json_array(concat('`', replace(table_schema, '`', '``'), \
+        '`.`', replace(table_name, '`', '``'), '`'), 0) order by table_schema, table_name), ''), ']') \
+        from information_schema.columns where extra like '%auto_increment%' and data_type in ('int', 'bigint') \
+        and table_schema not in ('mysql', 'sys', 'information_schema', 'performance_schema', 'hogwash')";
+
+    fn restart(table: &str, number: u64) -> Vec<String> {
+        // An open transaction of the application must not hold up all its other ones.
+        vec![
+            "set session lock_wait_timeout = 1".to_owned(),
+            format!("alter table {table} auto_increment = {number}"),
+        ]
+    }
 
     async fn versions(_: &mut query::Store, _: bool) -> Result<Option<Versions>, String> {
         Ok(None)

@@ -60,6 +60,14 @@ fn keys(source: &Source, prefix: &str) -> String {
 impl Dialect for Postgres {
     const SESSION: &[&str] = &[];
     const AS_JSON: &str = "::json";
+    const SEQUENCES: &str = "select json_agg(json_build_array(seqrelid::text, \
+        greatest(0, coalesce(pg_sequence_last_value(seqrelid), seqstart))) order by seqrelid) \
+        from pg_sequence join pg_class c on c.oid = seqrelid where relpersistence <> 't' and seqincrement > 0 \
+        and seqmax >= 2147483647 and has_sequence_privilege(seqrelid, 'update')";
+
+    fn restart(sequence: &str, number: u64) -> Vec<String> {
+        vec![format!("select setval({sequence}, {number})")]
+    }
 
     async fn versions(server: &mut query::Store, is_anew: bool) -> Result<Option<Versions>, String> {
         let catalogue = if is_anew { CATALOGUE } else { "null" };

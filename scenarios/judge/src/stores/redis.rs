@@ -19,7 +19,8 @@ pub(super) type Streams = BTreeMap<String, [String; 2]>;
 /// milliseconds to live, name and dump in hexadecimal, and pairs of a field and its value. A stream has its digest and its number of
 /// consumers instead, and then a row for each entry, with the ID in place of the dump.
 ///
-/// A script stops all other clients. So if nothing is restored, it reads only a few keys, without dumps or entries.
+/// A script stops all other clients. So if nothing is restored, it reads only a few keys, without dumps, and without the
+/// entries of a stream that has a group.
 const READ: &str = "
 local database, cursor, restores = tonumber(ARGV[1]), ARGV[2], ARGV[3] == 'true'
 local digits = {}
@@ -48,7 +49,7 @@ while restores or #rows == 1 do
         consumers = consumers + group[4]
         state[#state + 1] = group[2] .. ' ' .. group[6] .. ' ' .. group[8]
       end
-      for _, entry in ipairs(restores and redis.call('xrange', key, '-', '+') or {}) do
+      for _, entry in ipairs((restores or #state == 0) and redis.call('xrange', key, '-', '+') or {}) do
         state[#state + 1] = entry[1]
         row = {stream[1], key, 'entry', '0', stream[5], entry[1]}
         rows[#rows + 1] = row

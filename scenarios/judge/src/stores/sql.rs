@@ -69,6 +69,10 @@ pub(super) trait Dialect {
     const SESSION: &[&str];
     /// What makes JSON of a literal with its text.
     const AS_JSON: &str;
+    /// A query for a JSON list with the name and the last number of each sequence that has room for 31 bits.
+    const SEQUENCES: &str;
+    /// Statements that let one of them go on from `number`.
+    fn restart(sequence: &str, number: u64) -> Vec<String>;
     /// `None` if the server can't tell. Only with `is_anew` does it look at the catalogue.
     async fn versions(server: &mut query::Store, is_anew: bool) -> Result<Option<Versions>, String>;
     async fn sources(server: &mut query::Store) -> Result<Vec<Source>, String>;
@@ -350,6 +354,17 @@ impl<D: Dialect> Store for Database<D> {
 
     fn restore<'a>(&'a mut self, now: &'a Snapshot, wanted: &'a Snapshot) -> Pending<'a, ()> {
         Box::pin(self.put_back(now, wanted))
+    }
+
+    fn sequences(&mut self) -> Pending<'_, Vec<(String, u64)>> {
+        Box::pin(async {
+            self.run(D::SESSION).await?;
+            json(&mut self.server, D::SEQUENCES).await
+        })
+    }
+
+    fn restart<'a>(&'a mut self, sequence: &'a str, number: u64) -> Pending<'a, ()> {
+        Box::pin(self.run(D::restart(sequence, number)))
     }
 
     fn watch_large_tables(&mut self) {

@@ -25,6 +25,8 @@ struct Transaction {
 struct Delivery {
     number: u64,
     queue: String,
+    /// How often a quorum queue has got it back. Other queues don't count that.
+    returns: Option<u64>,
 }
 
 #[derive(Default)]
@@ -130,7 +132,8 @@ impl Messages {
     ) {
         let (number, needs_acknowledgement) = (out.number(), !from.is_automatic);
         if needs_acknowledgement {
-            remember(&mut self.unacknowledged, tag, Delivery { number, queue: from.queue });
+            let returns = super::properties::number(&content.headers, "x-delivery-count");
+            remember(&mut self.unacknowledged, tag, Delivery { number, queue: from.queue, returns });
         }
         let delivered =
             Delivered { number, source, content, place: None, needs_acknowledgement, is_redelivery };
@@ -146,9 +149,12 @@ impl Messages {
     ) {
         for (tag, delivery) in settle(&mut self.unacknowledged, which.0, which.1) {
             let which = Which::Delivery(delivery.number);
-            let is_kept = out.context.shared().dead_lettering.contains_key(&delivery.queue);
-            let outcome =
-                if is_kept && outcome == Outcome::Rejected { Outcome::DeadLettered } else { outcome };
+            let limit = out.context.shared().dead_lettering.get(&delivery.queue).copied();
+            let outcome = match (outcome, limit) {
+                (Outcome::Rejected, Some(_)) => Outcome::DeadLettered,
+                (Outcome::Requeued, Some(limit)) if delivery.returns >= Some(limit) => Outcome::DeadLettered,
+                _ => outcome,
+            };
             let transaction = is_transactional.then(|| {
                 let transaction = self.transaction(out);
                 transaction

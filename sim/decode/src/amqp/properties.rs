@@ -68,10 +68,16 @@ impl Properties {
     }
 }
 
-pub(super) fn has_argument(arguments: Fields<'_>, name: &str) -> bool {
+/// The arguments of a method, each with its text.
+pub(super) fn arguments(fields: Fields<'_>) -> Headers {
     let mut all = Headers::new();
-    let _ = table(arguments, "", 0, &mut all);
-    all.iter().any(|(own, _)| own == name)
+    let _ = table(fields, "", 0, &mut all);
+    all
+}
+
+/// The number that `headers` have under `name`.
+pub(super) fn number(headers: &Headers, name: &str) -> Option<u64> {
+    lossy(&headers.iter().find(|(own, _)| own == name)?.1).parse().ok()
 }
 
 fn table(mut fields: Fields<'_>, prefix: &str, depth: usize, all: &mut Headers) -> Step {

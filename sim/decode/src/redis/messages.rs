@@ -57,6 +57,7 @@ pub(super) enum Awaited {
         to: String,
     },
     Removes((String, u64, u64)),
+    Acknowledges(Vec<Place>),
     Queued(Box<Self>),
     Commit(u64),
     Abort(u64),
@@ -115,10 +116,11 @@ impl Messages {
                 if name == "XACKDEL" {
                     ids = ids.get(ids.iter().position(|word| word.is("IDS"))? + 2..)?;
                 }
-                for which in ids.iter().filter_map(|id| place(&key, id)).map(Which::At) {
+                let places = Vec::from_iter(ids.iter().filter_map(|id| place(&key, id)));
+                for which in places.iter().cloned().map(Which::At) {
                     out.event(Event::Settled(Settled { which, outcome: Outcome::Acknowledged, transaction }));
                 }
-                Awaited::Nothing
+                Awaited::Acknowledges(places)
             }
             "LPOP" | "RPOP" => Awaited::Pops(Some(key)),
             "BLPOP" | "BRPOP" | "LMPOP" | "BLMPOP" => Awaited::Pops(None),
@@ -211,6 +213,9 @@ fn answer(awaited: Awaited, reply: &Node, out: &mut Output) {
             let plain = delivery(Destination::List(origin.clone()), job(reply), out);
             remember(&mut out.context.shared().taken.0, (to, digest(bytes), plain.number), origin);
             out.event(Event::Delivered(Delivered { needs_acknowledgement: true, is_redelivery, ..plain }));
+        }
+        (Awaited::Acknowledges(places), _) if reply.is("0") || matches!(reply, Node::Error(_)) => {
+            places.into_iter().for_each(|place| out.event(Event::Ignored(place)));
         }
         (Awaited::Removes(key), Node::Text(_)) => drop(out.context.shared().taken.0.remove(&key)),
         _ => {}

@@ -25,7 +25,7 @@ fn of_payload(parts: &[&[u8]]) -> String {
 #[test]
 fn json_is_read_within_texts_base64_and_gzip() {
     let json = br#"{"body": "W1sib3JkZXItNyJdXQ==", "inner": "{\"n\": 1.5}", "ok": true, "word": "abcd"}"#;
-    let expected = "body[][]=order-7|inner.n=1.5|word=abcd";
+    let expected = "body[][]=order-7|inner.n=1.5|ok=true|word=abcd";
     assert_eq!(of_payload(&[json]), expected);
     assert_eq!(of_payload(&[b"\0\0\0\0\x07", json]), expected);
     let mut packer = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());

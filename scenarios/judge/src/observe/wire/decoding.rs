@@ -15,11 +15,13 @@ pub(super) struct Reader {
     /// MySQL doesn't repeat it within TLS.
     greeting: Vec<u8>,
     tls: Option<Result<Session, Unreadable>>,
+    /// What the last bytes within TLS have said.
+    decrypted: Vec<u8>,
 }
 
 impl Reader {
     pub(super) fn new(plain: Decoder) -> Self {
-        Self { plain, greeting: Vec::new(), tls: None }
+        Self { plain, greeting: Vec::new(), tls: None, decrypted: Vec::new() }
     }
 
     fn failure(&self) -> Option<Undecodable> {
@@ -39,7 +41,9 @@ impl Wire {
             self.note_undecoded(link, written, why);
         }
         if let Some(listener) = &mut self.listener {
-            listener(written, link.decoder.failure().is_none().then_some(&messages));
+            let bytes =
+                if link.decoder.decrypted.is_empty() { written.bytes } else { &link.decoder.decrypted };
+            listener(&Written { bytes, ..*written }, link.decoder.failure().is_none().then_some(&messages));
         }
         messages
     }
@@ -67,6 +71,8 @@ impl Link {
                 *tls = Err(Unreadable);
                 return Vec::new();
             };
+            let own = pieces.iter().filter(|(from, _)| *from == side);
+            self.decoder.decrypted = own.flat_map(|(_, plain)| plain).copied().collect();
             return pieces.iter().flat_map(|(side, plain)| self.feed_plain(*side, plain)).collect();
         }
         let (messages, reader) = (self.feed_plain(side, bytes), &mut self.decoder);
