@@ -86,7 +86,7 @@ impl Pipeline {
         let has_two = BTreeSet::from_iter(own.iter().filter(|one| is_coded(one)).map(command)).len() > 1;
         let may_flow = !brokers.is_empty() || has_two || given("client") == Some(CLIENT);
         let mut pipeline = Self {
-            managed: listed_roles(given("managed").unwrap_or_default()).map(crate::service::role).collect(),
+            managed: given("managed").into_iter().flat_map(listed_roles).map(crate::service::role).collect(),
             scalable: own.iter().filter(is_scalable).map(|service| service.role()).collect(),
             programs: own.into_iter().chain(all.iter().filter(is_tool)).map(Service::role).collect(),
             brokers: roles(brokers),
@@ -184,7 +184,7 @@ impl Pipeline {
                 (ABSENT_STORE, "delivered", 5, "4s", format!("crash = {store}")),
             ]);
         }
-        if self.managed.iter().any(|role| !role.is_empty()) {
+        if !self.managed.is_empty() {
             let (from, to) = (all_of(&programs), one_of(&self.managed));
             let cut = format!("cut = {{ from = {from}, to = {to}, both-ways = true }}");
             faults.push(("cut-of-managed-service", "delivered", 7, "3s..20s", cut));

@@ -321,9 +321,9 @@ impl Follower {
         }
         match &heard.what {
             What::Error => self.errors += 1,
-            What::Claim => drop(self.claimants.insert(self.trail.role(heard.client).to_owned())),
+            What::Claim => _ = self.claimants.insert(self.trail.role(heard.client).to_owned()),
             What::Write(write) if write.is_script => {
-                drop(self.scripters.insert(self.trail.role(heard.client).to_owned()))
+                self.scripters.insert(self.trail.role(heard.client).to_owned());
             }
             _ => {}
         }

@@ -118,7 +118,8 @@ impl Watch<'_> {
 
     /// Ends the producers, and looks until `least` and until nothing is due, or until the `horizon`.
     async fn at_rest(&mut self, least: Duration, horizon: Duration) -> Result<Count, String> {
-        self.end_producers();
+        self.follower.borrow_mut().is_resting = true;
+        self.sources().into_iter().for_each(control::crash);
         self.counter.is_long = true;
         let (mut pause, work_max, mut was_due) = (PAUSE, work_done() + WORK_MAX, true);
         loop {
@@ -142,10 +143,9 @@ impl Watch<'_> {
         }
     }
 
-    /// Ends the programs that only bring work in.
-    fn end_producers(&self) {
-        let follower = &mut *self.follower.borrow_mut();
-        follower.is_resting = true;
+    /// The programs that only bring work in.
+    fn sources(&self) -> Vec<NodeIndex> {
+        let follower = self.follower.borrow();
         let (trail, wire) = (&follower.trail, self.shelves.application.wire.borrow());
         let is_source = |role: &str| {
             self.flows.iter().any(|flow| flow.producers.contains(role))
@@ -155,8 +155,7 @@ impl Watch<'_> {
         };
         crate::programs::nodes()
             .into_iter()
-            .filter(|node| is_source(trail.role(*node)))
-            .for_each(control::crash);
+            .filter(|node| is_source(trail.role(*node))).collect()
     }
 }
 
