@@ -48,7 +48,7 @@ impl Reason {
             }
             Self::BesideRequests => "record a request that gives it work, and run `hogwash survive`",
             Self::BesideFlows => {
-                "let its messages pass a broker that hogwash decodes, without TLS or scripts, or leave it out with `without`"
+                "let each piece of its work have an ID that passes without TLS and is stored, or leave it out with `without`"
             }
             Self::OnlyRead => {
                 "name a write in `http-create`, or give `hogwash survive` a smoke test in `traffic`. `pages` says that reads are enough"

@@ -73,6 +73,8 @@ struct Judged {
     remarks: BTreeMap<(String, &'static str), usize>,
     /// By topic, the longest time that a late message has taken.
     late: BTreeMap<String, u64>,
+    /// The number of those whose harm the team accepts.
+    accepted: usize,
     /// The number of those that may still get their effects.
     open: usize,
 }
@@ -166,7 +168,7 @@ impl Messages {
             return;
         };
         if self.accepted.has(Harm::Lost, topic) {
-            return judged.remark(flow, Harm::Lost.remark());
+            return judged.accept(flow, Harm::Lost);
         }
         let text = format!(
             "{topic} never moves again: since the {}, no message of {producer} has reached {broker} in {}",
@@ -190,7 +192,7 @@ impl Messages {
     fn add(&self, judged: &mut Judged, at_ns: u64, case: (&Flow, &Effect, &Message), cause: &Cause) {
         let (flow, effect, _) = case;
         if self.accepted.has(cause.harm(), &flow.topic) {
-            return judged.remark(flow, cause.harm().remark());
+            return judged.accept(flow, cause.harm());
         }
         let shape = format!("{}: {}: {}", cause.word(), flow.topic, effect.name);
         // One message shows a bug best.
@@ -216,7 +218,7 @@ impl Messages {
             Some(_) => (Harm::Lost, "lost", total.least, cures::LOST_TOTAL),
         };
         if self.accepted.has(harm, &flow.topic) {
-            return judged.remark(flow, harm.remark());
+            return judged.accept(flow, harm);
         }
         let (Total { topic, effect, .. }, [found, expected]) = (total, [total.found, expected].map(signed));
         let text = format!(
@@ -230,6 +232,16 @@ impl Messages {
             text,
             evidence,
         );
+    }
+
+    /// The sentence that a team has asked for, if it holds without any exception.
+    fn answer(&self) -> Option<String> {
+        let is_whole =
+            self.result.violations.is_empty() && self.result.accepted == 0 && self.gaps().is_empty();
+        let topics = Vec::from_iter(self.ledger.flows.keys().map(String::as_str)).join(", ");
+        (is_whole && self.result.messages > 0 && self.troubles.has_faults()).then(|| {
+            format!("{topics}: nothing lost or doubled in {}", counted(self.troubles.faults.len(), "fault"))
+        })
     }
 
     /// Why some messages aren't judged, one reason a line.
@@ -266,6 +278,11 @@ impl Messages {
 }
 
 impl Judged {
+    fn accept(&mut self, flow: &Flow, harm: Harm) {
+        self.accepted += 1;
+        self.remark(flow, harm.remark());
+    }
+
     fn remark(&mut self, flow: &Flow, remark: &'static str) {
         *self.remarks.entry((flow.topic.clone(), remark)).or_default() += 1;
     }
@@ -306,7 +323,7 @@ impl Invariant for Messages {
         let late = late.map(|(topic, took_ns)| {
             format!("late messages of {topic}: the last is done after {}", story::seconds(*took_ns))
         });
-        let lines = Vec::from_iter(flows.chain(remarks).chain(late));
+        let lines = Vec::from_iter(self.answer().into_iter().chain(flows).chain(remarks).chain(late));
         (!lines.is_empty()).then(|| lines.join("\n"))
     }
 

@@ -201,7 +201,7 @@ fn work_beside_a_tested_store_passes_only_if_it_is_accepted() {
 
 #[test]
 #[ignore = "slow: it runs a pipeline"]
-fn a_place_that_no_flow_counts_is_not_judged() {
+fn a_program_beside_all_flows_is_not_judged_and_its_shared_table_is() {
     needs_programs!();
     let with = |third| {
         System::new(
@@ -211,15 +211,13 @@ fn a_place_that_no_flow_counts_is_not_judged() {
         )
     };
     let Some(shared) = with("auditor") else { return };
-    let text = shared.says("run compose.yaml", 4, &["not judged: auditor: ", "not judged: db.audit:*: "]);
-    assert!(text.contains(r#"accept = ["unjudged: auditor", "unjudged: db.audit:*"]"#), "{text}");
+    let text = shared.says("run compose.yaml", 4, &["not judged: auditor: ", "value in db.audit:*"]);
+    assert!(text.contains(r#"accept = ["unjudged: auditor"]"#), "{text}");
     let page = shared.says("report latest", 0, &[]);
     let page = page.split_whitespace().find(|word| word.ends_with(".html")).unwrap();
     let page = std::fs::read_to_string(shared.0.path().join(page)).unwrap();
     assert!(
-        page.contains("Not judged: auditor, db.audit:*")
-            && page.contains("? auditor")
-            && page.contains("✓ consumer")
+        page.contains("Not judged: auditor") && page.contains("? auditor") && page.contains("✓ consumer")
     );
     with("heartbeat").unwrap().says("run compose.yaml", 0, &["HELD"]);
 }

@@ -24,6 +24,8 @@ mod compare;
 mod coverage;
 mod description;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod disguises;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod doctor;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod driven;

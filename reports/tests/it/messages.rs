@@ -176,7 +176,7 @@ fn a_message_owes_an_effect_for_each_item_of_its_list() {
         Pipeline::new("none", NO_POISON).edited(&edits).says(
             FUZZ,
             1,
-            &["is doubled", "message for each `header.order.items[]`"],
+            &["is doubled", "value for each `header.order.items[]`"],
         );
     }
 }
@@ -216,10 +216,15 @@ fn reading_thousands_of_keys_stops_no_consumer() {
 fn poison_must_not_stop_the_other_messages() {
     needs_programs!();
     if !is_missing("redis") {
-        Pipeline::new("poison", "poison-messages: true").says(
+        Pipeline::new("poison", "").says(
             "run compose.yaml",
             1,
-            &["behind a poison message"],
+            &["behind a poison message", "\"halts orders\""],
+        );
+        Pipeline::new("poison", "accept-messages: halts orders").says(
+            "run compose.yaml",
+            0,
+            &["as accepted"],
         );
     }
 }
@@ -275,7 +280,7 @@ fn settings_that_would_be_ignored_are_refused() {
 }
 
 #[test]
-fn only_a_broker_beside_programs_without_ports_is_a_pipeline() {
+fn programs_without_ports_beside_any_carrier_are_a_pipeline() {
     let is_pipeline = |pipeline: Pipeline| {
         let selection =
             import::Selection { tests_cluster: true, follows_messages: true, ..Default::default() };
@@ -292,5 +297,5 @@ fn only_a_broker_beside_programs_without_ports_is_a_pipeline() {
     assert!(!is_pipeline(
         Pipeline::new("none", "").without_producer().with(|text| text.replace("  consumer:", "  #"))
     ));
-    assert!(!is_pipeline(Pipeline::new("none", "").with(|text| text.replace("redis:7", "memcached"))));
+    assert!(is_pipeline(Pipeline::new("none", "").with(|text| text.replace("redis:7", "memcached"))));
 }

@@ -169,9 +169,10 @@ impl Pipeline {
             [&self.programs, &self.brokers, &self.stores].map(|roles| self.crashable(roles));
         let everyone = all_of(&[&programs[..], &brokers, &stores].concat());
         let (carriers, store, mut faults) = (self.crashable(self.carriers()), one_of(&stores), Vec::new());
+        // One outage is short, and the other outlasts the first retries of a client.
         if !carriers.is_empty() {
             faults.extend([
-                ("crash-of-broker", "delivered", 7, "1s..5s", format!("crash = {}", one_of(&carriers))),
+                ("crash-of-broker", "delivered", 7, "8s..15s", format!("crash = {}", one_of(&carriers))),
                 ("power-loss-of-broker", "sent", 9, "1s..5s", format!("power-loss = {}", one_of(&carriers))),
             ]);
         }

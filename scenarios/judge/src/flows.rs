@@ -9,6 +9,7 @@
 
 mod aims;
 mod carried;
+mod count;
 mod filters;
 mod flow;
 mod heard;
@@ -334,7 +335,7 @@ impl Follower {
             Some(backlog) => backlog.push(heard),
             None => {
                 facts.into_iter().for_each(|fact| self.tell(fact));
-                let own = Some(&heard).filter(|_| steps.is_empty());
+                let own = steps.is_empty().then_some(&heard);
                 own.into_iter().chain(&steps).for_each(|step| self.aims.hear(&self.trail, step));
             }
         }

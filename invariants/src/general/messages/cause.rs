@@ -240,6 +240,11 @@ impl Troubles {
             }
             _ if passed_ns.is_none() => Cause::Halted(None),
             (Some(last), None) if is_carried && self.is_interrupted(ledger, case, last) => {
+                // A framework that had noted it would have brought it back, or set it aside.
+                let has_gap = flow.framework.is_some_and(|framework| framework.handover.is_some());
+                if has_gap && message.has(&[Hop::Left]) && !message.has(&[Hop::Written]) {
+                    return Cause::Handover(last.party.clone());
+                }
                 Cause::Interrupted(last.party.clone())
             }
             (Some(last), None) if is_carried => Cause::Dropped(last.party.clone()),
@@ -270,14 +275,20 @@ impl Troubles {
     fn is_interrupted(
         &self,
         ledger: &Ledger,
-        (_, effect, message): (&Flow, &Effect, &Message),
+        (flow, effect, message): (&Flow, &Effect, &Message),
         delivery: &Step,
     ) -> bool {
         let Some(exit) = self.exits_after(delivery, u64::MAX).next() else { return false };
-        let later = ledger.messages.range(message.number + 1..).map(|(_, one)| one);
-        let mut commits =
-            later.flat_map(|one| one.steps(&[Hop::Committed])).filter(|step| effect.is_at(&step.place));
-        match commits.find(|step| step.party == delivery.party && step.at_ns > delivery.at_ns) {
+        // Where no acknowledgement shows, the next delivery tells that the consumer is done, unless a write is still open.
+        let is_served_singly = flow.channel == Channel::Carried
+            && message.count(&[Hop::Written]) <= message.count(&[Hop::Committed]);
+        let is_next = |step: &&Step| match step.hop {
+            Hop::Committed => effect.is_at(&step.place),
+            hop => is_served_singly && hop == Hop::Delivered,
+        };
+        let mut later =
+            ledger.messages.range(message.number + 1..).flat_map(|(_, one)| &one.steps).filter(is_next);
+        match later.find(|step| step.party == delivery.party && step.at_ns > delivery.at_ns) {
             Some(next) => exit.at_ns <= next.at_ns,
             None => exit.at_ns <= delivery.at_ns + SERVED_WITHIN_NS,
         }

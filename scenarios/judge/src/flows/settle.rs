@@ -3,9 +3,10 @@
 //! First the producers go on, which shows whether work moves again. If a lease or a retry may still bring a message back, they are
 //! ended, so that hours of simulated time cost little.
 
+use super::count::Count;
 use super::flow::Flow;
 use super::shelves::Shelves;
-use super::tally::{Count, Counter};
+use super::tally::Counter;
 use super::trail::{Message, Trail};
 use super::{Follower, PAUSE, totals};
 use crate::clock::{now, now_ns};
@@ -153,9 +154,7 @@ impl Watch<'_> {
                 && self.flows.iter().all(|flow| !flow.direct.contains(role))
                 && wire.pairs.iter().all(|(_, called)| called != role)
         };
-        crate::programs::nodes()
-            .into_iter()
-            .filter(|node| is_source(trail.role(*node))).collect()
+        crate::programs::nodes().into_iter().filter(|node| is_source(trail.role(*node))).collect()
     }
 }
 

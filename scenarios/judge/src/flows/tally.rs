@@ -1,28 +1,16 @@
-//! Counts the effects of each message in the end.
+//! Turns the looks after the faults into the tallies of the owed messages.
 
 use super::Follower;
+use super::count::{Count, Sets, commits, counts};
 use super::filters::{Skip, Successes};
 use super::flow::{Effect, Flow};
-use super::heard::value;
-use super::names::Names;
-use super::shelves::{Look, occurrences};
+use super::shelves::Look;
 use super::trail::{Message, Trail};
-use super::whereabouts::Whereabouts;
+use super::whereabouts::Search;
 use sim::history::{Fact, Limit};
 use sim::text::counted;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
-
-/// What one look shows.
-#[derive(Default)]
-pub(super) struct Count {
-    /// The tallies of the owed messages, where some are instead, and which can't be judged.
-    pub(super) facts: Vec<Fact>,
-    /// Whether further messages may show that a consumer skips some on purpose.
-    pub(super) awaits_witness: bool,
-    /// Whether a lease or a retry may still bring a message back.
-    pub(super) is_due: bool,
-}
 
 /// What all looks since the faults have shown.
 #[derive(Default)]
@@ -33,6 +21,8 @@ pub(super) struct Counter {
     most: BTreeMap<(usize, String), u64>,
     /// The effects whose entries the programs remove or overwrite by themselves.
     fleeting: BTreeSet<String>,
+    /// By topic, whether its messages can be seen in its carrier.
+    open: BTreeMap<String, bool>,
     /// Whether so much time passes that keys expire.
     pub(super) is_long: bool,
 }
@@ -60,10 +50,10 @@ impl Counter {
                     }
                 }
             }
-            let owed = Vec::from_iter(own.into_iter().filter(|(_, one)| self.is_owed(flow, one)));
-            let whereabouts = Whereabouts::of(follower, flow, look, &owed, &lacking);
-            count.is_due |= whereabouts.is_due;
-            count.facts.extend(whereabouts.hops);
+            let owed =
+                own.iter().filter(|(_, one)| self.is_owed(flow, one)).map(|(index, _)| *index).collect();
+            let search = Search { follower, flow, look, messages: &own, owed, lacking };
+            search.tell(self.open.entry(flow.topic.clone()).or_default(), &mut count);
         }
         // Messages of a consumer that begin only with the faults are retries or dead letters.
         let consumers = BTreeSet::from_iter(flows.iter().flat_map(|flow| &flow.consumers));
@@ -174,101 +164,4 @@ impl Counter {
         }
         lacking
     }
-}
-
-impl Count {
-    pub(super) fn doubt(&mut self, flow: &Flow, reason: String) {
-        let doubt = Fact::Unfollowed { topic: flow.topic.clone(), reason };
-        self.facts.extend((self.facts.last() != Some(&doubt)).then_some(doubt));
-    }
-}
-
-fn commits<'a>(message: &'a Message, effect: &'a Effect) -> impl Iterator<Item = &'a super::trail::Commit> {
-    message.commits.iter().filter(|commit| Some(&commit.place) == effect.place.as_ref())
-}
-
-/// What the messages that were delivered once show of an effect whose number varies.
-struct Sets<'a> {
-    effect: &'a Effect,
-    /// The most entries of one of them.
-    most: u64,
-    /// Whether each write has made one entry.
-    is_one_each: bool,
-}
-
-impl<'a> Sets<'a> {
-    fn of<'b>(effect: &'a Effect, found: impl Iterator<Item = (&'b Message, u64)>) -> Self {
-        let once = Vec::from_iter(found.filter(|(message, times)| message.deliveries == 1 && *times > 0));
-        let alike =
-            once.iter().filter(|(message, times)| commits(message, effect).count() as u64 == *times).count();
-        // A fault may take the answer to a write.
-        Self {
-            effect,
-            most: once.iter().map(|(_, times)| *times).max().unwrap_or(0),
-            is_one_each: 10 * alike >= 9 * once.len(),
-        }
-    }
-
-    /// How many sets the entries of `message` are; `None` if a later delivery may have completed the set of an earlier one.
-    fn count(&self, message: &Message, found: u64) -> Option<u64> {
-        let own = Vec::from_iter(commits(message, self.effect));
-        let longest =
-            own.chunk_by(|one, other| one.delivery == other.delivery).map(<[_]>::len).max().unwrap_or(0);
-        let repeats = || {
-            own.iter().any(|one| {
-                own.iter().any(|other| other.delivery > one.delivery && other.likeness == one.likeness)
-            })
-        };
-        match () {
-            () if found <= 1 || message.deliveries <= 1 || self.is_one_each && found <= longest as u64 => {
-                Some(found.min(1))
-            }
-            () if found > self.most || self.is_one_each && repeats() => Some(2),
-            () => None,
-        }
-    }
-}
-
-pub(super) fn names<'a>(messages: impl Iterator<Item = (usize, &'a Message)>, path: &str) -> Names {
-    let mut names = Names::default();
-    for (index, message) in messages {
-        value(&message.values, path).into_iter().for_each(|name| names.add(name, index));
-    }
-    names
-}
-
-/// How often each of `messages` has `effect`, and the number of those that share it with an earlier one of the same ID.
-fn counts(messages: &[(usize, &Message)], effect: &Effect, look: &Look) -> (Vec<(usize, u64)>, usize) {
-    let names = names(messages.iter().copied(), &effect.path);
-    let all = look.shelves.get(&effect.name).map(|shelf| {
-        occurrences(shelf, &names, |row, column| column == effect.column && effect.is_done(row))
-    });
-    let found = all
-        .and_then(|mut all| all.remove(&(effect.column.as_str(), effect.form.clone())))
-        .unwrap_or_default();
-    let (mut handled, mut reused) = (BTreeMap::<usize, u64>::new(), 0);
-    let count = |(index, message): &(usize, &Message)| {
-        let name = value(&message.values, &effect.path)?;
-        let (mut times, others) =
-            (found.get(name).copied().unwrap_or(0), names.messages(name).len() as u64 - 1);
-        if let Some(path) = &effect.items {
-            // A part of its list is as bad as none of it.
-            times = match message.items(path) {
-                0 => effect.times,
-                // Only the start of a long payload is read.
-                items if message.values.len() >= decode::payload::MAX_VALUES => times.min(items) / items,
-                items if times < items => 0,
-                items => times.div_ceil(items),
-            };
-        }
-        if others > 0 && message.is_finished && !message.is_poison && effect.limit == Limit::Exactly {
-            let count = handled.entry(names.messages(name)[0]).or_default();
-            *count += 1;
-            reused += usize::from(*count > 1 && times < *count * effect.times);
-        }
-        // Messages with the same ID may each have the effect, or share it.
-        Some((*index, times.saturating_sub(others * effect.times).max(times.min(effect.times))))
-    };
-    let counts = messages.iter().filter_map(count).collect();
-    (counts, reused)
 }

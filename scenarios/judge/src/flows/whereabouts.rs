@@ -1,108 +1,111 @@
 //! Looks for messages in all stores and carriers. Where one is in the end tells lost, stuck, set aside and late apart.
 
 use super::Follower;
+use super::count::{Count, names};
 use super::flow::Flow;
 use super::heard::Values;
 use super::names::LONG;
 use super::shelves::{Look, Shelf, Sort};
-use super::tally::names;
 use super::trail::Message;
 use super::words::Words;
 use sim::history::{Channel, Fact, Hop};
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(super) struct Whereabouts {
-    /// For the messages that are set aside, or that their carrier still has.
-    pub(super) hops: Vec<Fact>,
-    /// Whether a lease or a retry may still bring one back.
-    pub(super) is_due: bool,
+/// By message, the name of a shelf.
+type Places<'a> = BTreeMap<usize, &'a str>;
+
+/// The search for the messages of one flow in one look.
+pub(super) struct Search<'a> {
+    pub(super) follower: &'a Follower,
+    pub(super) flow: &'a Flow,
+    pub(super) look: &'a Look,
+    /// All its messages, those that are owed, and those of them that lack an effect.
+    pub(super) messages: &'a [(usize, &'a Message)],
+    pub(super) owed: BTreeSet<usize>,
+    pub(super) lacking: BTreeSet<usize>,
 }
 
-struct Search<'a> {
-    follower: &'a Follower,
-    flow: &'a Flow,
-    /// The places to which consumers write the IDs of healthy messages, if only for a moment.
-    passed: BTreeSet<&'a String>,
-}
-
-impl Whereabouts {
-    /// Those of the `owed` messages of `flow`, of which some are `lacking` an effect.
-    pub(super) fn of(
-        follower: &Follower,
-        flow: &Flow,
-        look: &Look,
-        owed: &[(usize, &Message)],
-        lacking: &BTreeSet<usize>,
-    ) -> Self {
-        let first_ns = sim::fault::begun().iter().map(|(_, time)| time.start).min().unwrap_or(u64::MAX);
-        let healthy = owed.iter().filter(|(index, one)| one.sent_ns < first_ns && !lacking.contains(index));
-        let passed = healthy.flat_map(|(_, one)| &one.commits).map(|commit| &commit.place).collect();
-        let (search, messages) = (Search { follower, flow, passed }, &follower.trail.messages);
-        let (mut aside, mut left) = (BTreeMap::new(), BTreeMap::new());
-        let names = names(owed.iter().copied(), flow.naming.path.as_deref().unwrap_or_default());
-        for (name, shelf) in &look.shelves {
-            let is_carriers = shelf.sort == Sort::Table
-                && flow.brokers.contains(&shelf.role)
-                && flow.effects.iter().all(|effect| effect.name != *name);
-            let (is_for_failures, usual) = (search.is_for_failures(name, shelf), flow.usual.get(name));
-            let rows = shelf
-                .rows
-                .iter()
-                .filter(|(_, times)| *times > 0 && (is_for_failures && !lacking.is_empty() || is_carriers));
-            for (row, _) in rows {
-                // A short ID is anywhere by chance.
-                let may_be_id = |id: &str, column: &str| {
-                    id.len() >= LONG || is_for_failures && usual.is_none() || search.is_id(column)
-                };
-                let found = row.iter().flat_map(|(column, text)| {
-                    text.iter().flat_map(|text| names.find(text)).map(move |(id, _)| (id, column))
-                });
-                for index in
-                    found.filter(|(id, column)| may_be_id(id, column)).flat_map(|(id, _)| names.messages(id))
-                {
-                    let is_lacking = lacking.contains(index);
-                    if is_lacking && (is_for_failures || search.tells_of_failure(row, &messages[*index])) {
-                        aside.insert(*index, name.as_str());
-                    } else if is_carriers && (is_lacking || usual != Some(&true) && !is_for_failures) {
-                        left.insert(*index, name.as_str());
-                    }
-                }
-            }
-        }
-        let is_unsettled =
-            |one: &Message| one.deliveries > 0 && !one.is_finished && flow.channel != Channel::Carried;
-        let unsettled =
-            Vec::from_iter(owed.iter().filter(|(_, one)| is_unsettled(one)).map(|(index, _)| *index));
-        // A carrier that isn't decoded may keep a message in a form that shows nothing.
-        let may_return = |index: &usize| {
-            !aside.contains_key(index)
-                && (left.contains_key(index)
-                    || flow.channel == Channel::Carried && messages[*index].copies > 0)
+impl<'a> Search<'a> {
+    /// Adds the hops of the messages that are set aside, or that their carrier still has. The carrier `is_open` once a look has
+    /// found any message in it.
+    pub(super) fn tell(&self, is_open: &mut bool, count: &mut Count) {
+        let Self { follower, flow, look, owed, lacking, .. } = self;
+        let (messages, is_carried) = (&follower.trail.messages, flow.channel == Channel::Carried);
+        let (aside, mut left) = self.places();
+        *is_open |= !left.is_empty();
+        // A carrier may keep its finished messages too.
+        let is_passing = |place: &str| flow.usual.get(place) != Some(&true);
+        left.retain(|index, place| lacking.contains(index) || owed.contains(index) && is_passing(place));
+        left.retain(|index, _| !aside.contains_key(index));
+        let is_unsettled = |index: &&usize| {
+            messages[**index].deliveries > 0 && !messages[**index].is_finished && !is_carried
         };
-        let is_due = lacking.iter().chain(left.keys()).any(may_return)
-            || !unsettled.is_empty()
-                && (flow.channel == Channel::StoredSubject
-                    || !follower.claimants.is_disjoint(&flow.consumers));
+        let unsettled =
+            Vec::from_iter(owed.iter().filter(is_unsettled).filter(|index| !aside.contains_key(index)));
+        let may_hide = |index: &usize| {
+            is_carried && !*is_open && messages[*index].copies > 0 && !aside.contains_key(index)
+        };
+        let has_leases =
+            flow.channel == Channel::StoredSubject || !follower.claimants.is_disjoint(&flow.consumers);
+        count.is_due |=
+            !left.is_empty() || lacking.iter().any(may_hide) || has_leases && !unsettled.is_empty();
         // A script may acknowledge, and nothing shows that.
         if follower.scripters.is_disjoint(&flow.consumers) {
-            unsettled.into_iter().for_each(|index| _ = left.entry(index).or_default());
+            unsettled.into_iter().for_each(|index| _ = left.entry(*index).or_default());
         }
-        left.retain(|index, _| !aside.contains_key(index));
-        let hops = [(Hop::SetAside, aside), (Hop::Left, left)].into_iter().flat_map(|(step, places)| {
-            places.into_iter().map(move |(index, place)| Fact::Hop {
+        for (step, places) in [(Hop::SetAside, aside), (Hop::Left, left)] {
+            count.facts.extend(places.into_iter().map(|(index, place)| Fact::Hop {
                 message: index as u64,
                 step,
                 party: String::new(),
                 place: place.to_owned(),
                 at_ns: look.from_ns,
-            })
-        });
-        Self { hops: hops.collect(), is_due }
+            }));
+        }
     }
-}
 
-impl Search<'_> {
-    /// Whether consumers write to `shelf`, and no healthy message is ever there.
+    /// Where lacking messages are set aside, and where the carrier has any.
+    fn places(&self) -> (Places<'a>, Places<'a>) {
+        let (flow, trail) = (self.flow, &self.follower.trail);
+        let first_ns = sim::fault::begun().iter().map(|(_, time)| time.start).min().unwrap_or(u64::MAX);
+        let healthy = self
+            .messages
+            .iter()
+            .filter(|(index, one)| one.sent_ns < first_ns && !self.lacking.contains(index));
+        let passed =
+            BTreeSet::from_iter(healthy.flat_map(|(_, one)| &one.commits).map(|commit| &commit.place));
+        let names = names(self.messages.iter().copied(), flow.naming.path.as_deref().unwrap_or_default());
+        let (mut aside, mut left) = (Places::new(), Places::new());
+        for (name, shelf) in &self.look.shelves {
+            let is_for_failures = self.is_for_failures(name, shelf)
+                && !shelf.place().is_some_and(|place| passed.contains(&place));
+            let is_carriers = !is_for_failures
+                && (shelf.has_keys
+                    || shelf.object.is_some() && shelf.object == trail.topics[&*flow.topic].object)
+                && flow.brokers.contains(&shelf.role)
+                && flow.effects.iter().all(|effect| effect.name != *name);
+            // A short ID is anywhere by chance.
+            let is_new = is_for_failures && !flow.usual.contains_key(name);
+            let is_wanted = is_carriers || is_for_failures && !self.lacking.is_empty();
+            for (row, _) in shelf.rows.iter().filter(|(_, times)| *times > 0 && is_wanted) {
+                for (column, text) in row.iter().filter_map(|(column, text)| Some((column, text.as_ref()?))) {
+                    let ids =
+                        names.find(text).filter(|(id, _)| id.len() >= LONG || is_new || self.is_id(column));
+                    for index in ids.flat_map(|(id, _)| names.messages(id)) {
+                        let has_failed =
+                            || is_for_failures || self.tells_of_failure(row, &trail.messages[*index]);
+                        aside.extend(
+                            (self.lacking.contains(index) && has_failed()).then_some((*index, name.as_str())),
+                        );
+                        left.extend(is_carriers.then_some((*index, name.as_str())));
+                    }
+                }
+            }
+        }
+        (aside, left)
+    }
+
+    /// Whether consumers write to `shelf`, and no healthy message stays there.
     fn is_for_failures(&self, name: &String, shelf: &Shelf) -> bool {
         let Flow { topic, usual, direct, brokers, producers, .. } = self.flow;
         let is_own = shelf.sort == Sort::Topic(topic.as_str().into())
@@ -114,7 +117,6 @@ impl Search<'_> {
             && !is_own
             && shelf.sort != Sort::Log
             && !shelf.writers.is_disjoint(direct)
-            && !shelf.place().is_some_and(|place| self.passed.contains(&place))
     }
 
     /// Whether `column` has the name of the flow's ID.
