@@ -8,6 +8,7 @@ mod overview;
 mod passage;
 mod picture;
 mod sections;
+mod sequence;
 mod sign;
 mod story;
 

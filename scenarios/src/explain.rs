@@ -20,7 +20,7 @@ use sim::plan::Plan;
 use sim::stack::Stack;
 use sim::world::FreshChance;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 /// Format version of explanations in files.
@@ -182,6 +182,21 @@ pub struct Moment {
     pub of: u64,
 }
 
+/// What is being tried.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Trial {
+    /// The run without each of its faults.
+    Faults,
+    /// The run with each changed setting at its default.
+    Settings,
+    /// Other random draws, from ever later moments on.
+    Draws,
+}
+
+/// Hears what is being tried, and the number of runs that have ended.
+type Progress<'a> = &'a (dyn Fn(Trial, u64) + Sync);
+
 /// Explains the failure `broken` of `plan`, which had this verdict. Works best with a shrunk plan. `None` if
 /// interrupted.
 pub fn explain(
@@ -192,11 +207,23 @@ pub fn explain(
     options: &ExplainOptions,
     stop: &AtomicBool,
 ) -> Option<Explanation> {
+    explain_aloud(plan, (broken, verdict), stack, options, stop, &|_, _| {})
+}
+
+/// Like [`explain`]. Before each run, `progress` hears what it tries, and how many have ended.
+pub fn explain_aloud(
+    plan: &Plan,
+    (broken, verdict): (&Broken, Verdict),
+    stack: &Arc<dyn Stack>,
+    options: &ExplainOptions,
+    stop: &AtomicBool,
+    progress: &(dyn Fn(Trial, u64) + Sync),
+) -> Option<Explanation> {
     let failed = Failed::default();
     let trunks = crate::trunk::Trunks::new(options.jobs);
     let pace = Pace::new(options.budget, options.time_limit, stop).branching(&trunks);
     pace.run(plan, stack, Sandbox::default(), vec![Box::new(failed.clone())]);
-    let explanation = explained(plan, broken, verdict, stack, options, &Answers::default(), pace);
+    let explanation = explained(plan, (broken, verdict), stack, options, &Answers::default(), pace, progress);
     (!stop.load(Ordering::Relaxed)).then(|| Explanation { request: request(&failed, broken), ..explanation })
 }
 
@@ -210,7 +237,7 @@ pub fn explain_shrunk(
     let Shrunk { plan, broken, verdict, answers, failed, .. } = shrunk;
     let trunks = crate::trunk::Trunks::new(options.jobs);
     let pace = Pace::new(options.budget, options.time_limit, stop).branching(&trunks);
-    let explanation = explained(plan, broken, *verdict, stack, options, answers, pace);
+    let explanation = explained(plan, (broken, *verdict), stack, options, answers, pace, &|_, _| {});
     Explanation { request: request(failed, broken), ..explanation }
 }
 
@@ -223,23 +250,35 @@ fn request(failed: &Failed, broken: &Broken) -> Option<String> {
 
 fn explained(
     plan: &Plan,
-    broken: &Broken,
-    verdict: Verdict,
+    (broken, verdict): (&Broken, Verdict),
     stack: &Arc<dyn Stack>,
     options: &ExplainOptions,
     known: &Answers,
     pace: Pace<'_>,
+    progress: Progress<'_>,
 ) -> Explanation {
-    let asker = Asker { answer: Answer::to(broken, verdict), stack, options, known, pace };
+    let runs = &AtomicU64::new(0);
+    let asker = |trial| Asker {
+        answer: Answer::to(broken, verdict),
+        stack,
+        options,
+        known,
+        pace,
+        trial,
+        progress,
+        runs,
+    };
     Explanation {
         v: EXPLANATION_VERSION,
         invariant: broken.invariant.clone(),
         fingerprint: broken.fingerprint.clone(),
         request: None,
         variant: None,
-        faults: asker.faults(plan),
-        safeguards: asker.safeguards(plan),
-        no_return: asker.no_return(plan, broken).unwrap_or(NoReturn { at_ns: None, tried: Vec::new() }),
+        faults: asker(Trial::Faults).faults(plan),
+        safeguards: asker(Trial::Settings).safeguards(plan),
+        no_return: asker(Trial::Draws)
+            .no_return(plan, broken)
+            .unwrap_or(NoReturn { at_ns: None, tried: Vec::new() }),
     }
 }
 
@@ -249,6 +288,9 @@ struct Asker<'a> {
     options: &'a ExplainOptions,
     known: &'a Answers,
     pace: Pace<'a>,
+    trial: Trial,
+    progress: Progress<'a>,
+    runs: &'a AtomicU64,
 }
 
 impl Asker<'_> {
@@ -269,11 +311,14 @@ impl Asker<'_> {
         if self.pace.is_over() {
             return None;
         }
-        let Some(fresh_chance) = fresh_chance else {
-            return self.answer.outcome(plan, self.stack, self.pace);
+        (self.progress)(self.trial, self.runs.load(Ordering::Relaxed));
+        let outcome = match fresh_chance {
+            None => self.answer.outcome(plan, self.stack, self.pace),
+            Some(fresh_chance) => (self.answer.passes(plan, self.stack, self.pace, fresh_chance))
+                .map(|holds| if holds { Outcome::Holds } else { Outcome::Same }),
         };
-        let holds = self.answer.passes(plan, self.stack, self.pace, fresh_chance)?;
-        Some(if holds { Outcome::Holds } else { Outcome::Same })
+        self.runs.fetch_add(1, Ordering::Relaxed);
+        outcome
     }
 
     /// The plan's faults, the version that operators push, poison, and changes of the load: all that can set off a failure.

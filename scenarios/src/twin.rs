@@ -18,9 +18,10 @@ pub use suspects::{Call, Function, Logged};
 
 use crate::error::ScenarioError;
 use crate::sandbox::Budget;
-use crate::shrink::{Answer, Outcome, Pace, Shrunk};
+use crate::shrink::{Answer, Outcome, Pace, Shrunk, with_duration, with_operations};
 use crate::store::{StoredRun, read_json, write_file};
 use crate::trunk::Trunks;
+use linux::executed::Hit;
 use serde::{Deserialize, Serialize};
 use sim::plan::Plan;
 use sim::stack::Stack;
@@ -83,7 +84,7 @@ pub fn compare(
     let pace = Pace::new(budget, time_limit, stop).branching(&trunks);
     let tracer = Tracer { stack, law: &broken.invariant, budget, pace };
     let mut found = Comparison { v: VERSION, invariant: broken.invariant.clone(), ..Comparison::default() };
-    let failing = tracer.failing(plan, &shrunk.report.digest, &mut found.gaps)?;
+    let mut failing = tracer.failing(plan, &shrunk.report.digest, &mut found.gaps)?;
     // A later step can make an earlier answer wrong, so each that shrinking has had to keep counts.
     let until_ns = if shrunk.complete { plan.duration_ns.max(broken.at_ns) } else { broken.at_ns };
     let edits = steps::last(plan, &failing.events, until_ns);
@@ -103,6 +104,9 @@ pub fn compare(
         }
         twins.extend(twin);
     }
+    if !twins.is_empty() {
+        failing.routine = routine(shrunk, &tracer, &failing, &twins);
+    }
     found.add_suspects(shrunk, &failing, &twins);
     if twins.is_empty() {
         found.gaps.push(match edits.len() {
@@ -114,6 +118,15 @@ pub fn compare(
         });
     }
     Some(found)
+}
+
+/// What the programs also execute if nothing happens for as long as the failing run lasts, such as their timers and heartbeats.
+fn routine(shrunk: &Shrunk, tracer: &Tracer<'_>, failing: &Traced, twins: &[Traced]) -> Vec<Hit> {
+    let from_ns = twins.iter().map(|twin| twin.from_ns).min().unwrap_or(0);
+    let last_ns = failing.trace.hits.iter().map(|hit| hit.at_ns).max().unwrap_or(0);
+    let calm = with_operations(&Plan { faults: Vec::new(), ..shrunk.plan.clone() }, &[]);
+    let idle = with_duration(&calm, last_ns.max(calm.duration_ns));
+    tracer.twin(&idle, failing, from_ns, false).map(|idle| idle.trace.hits).unwrap_or_default()
 }
 
 /// The plan in which the fault of `edit` comes late enough to be harmless.

@@ -1,5 +1,6 @@
 //! `hogwash explain`: the faults that a failure needs, the settings that prevent it, and until when the run
 //! could be saved.
+#![expect(clippy::disallowed_types, reason = "people wait in real time")]
 
 use crate::batch::progress::Steps;
 use crate::cli::ExplainArgs;
@@ -7,14 +8,14 @@ use crate::exit::Exit;
 use crate::interrupt;
 use crate::program::Program;
 use anyhow::{Context, Result};
-use scenarios::explain::{self, ExplainOptions, Explanation};
+use scenarios::explain::{self, ExplainOptions, Explanation, Trial};
 use scenarios::replay;
 use scenarios::runner::{self, Options};
 use scenarios::shrink::{self, ShrinkOptions};
 use scenarios::store::StoredRun;
 use serde_json::{Value, json};
-use sim::text::harmless;
-use std::time::Duration;
+use sim::text::{counted, harmless};
+use std::time::{Duration, Instant};
 
 pub(crate) fn explain(program: &Program, arguments: &ExplainArgs) -> Result<Exit> {
     let store = program.store().optional();
@@ -32,9 +33,18 @@ pub(crate) fn explain(program: &Program, arguments: &ExplainArgs) -> Result<Exit
     }
     let stop = interrupt::flag("nothing is explained")?;
     let steps = Steps::new(program.common.quiet);
-    steps.step("trying the run without each fault, with other settings and with new random choices");
-    let options = options(program, arguments.jobs, None, None);
-    let explanation = explain::explain(&recorded.plan, &broken, verdict, &program.stack, &options, &stop);
+    let limit = (arguments.time_limit < u64::MAX).then(|| Duration::from_nanos(arguments.time_limit));
+    let (begun, options) = (Instant::now(), options(program, arguments.jobs, None, limit));
+    let progress =
+        |trial, runs| steps.step(&format!("trying {}; {} so far", tried(trial), counted(runs, "run")));
+    let explanation = explain::explain_aloud(
+        &recorded.plan,
+        (&broken, verdict),
+        &program.stack,
+        &options,
+        &stop,
+        &progress,
+    );
     steps.clear();
     let Some(explanation) = explanation else { return Ok(Exit::Interrupted) };
     let (run, unstored) = match recorded.run {
@@ -49,6 +59,12 @@ pub(crate) fn explain(program: &Program, arguments: &ExplainArgs) -> Result<Exit
         println!("{}: {}", broken.invariant, harmless(&broken.message));
     }
     keep_and_show(program, &explanation, run.as_ref())?;
+    if limit.is_some_and(|limit| begun.elapsed() >= limit) {
+        let untried = explanation.faults.iter().filter(|fault| fault.untried).count();
+        let left =
+            if untried > 0 { format!(", with {} untried", counted(untried, "fault")) } else { String::new() };
+        eprintln!("note: time was up{left}; a longer --time-limit explains more");
+    }
     if let (Some(run), false) = (run, program.json()) {
         println!("  kept in {}", run.folder.display());
     }
@@ -56,6 +72,14 @@ pub(crate) fn explain(program: &Program, arguments: &ExplainArgs) -> Result<Exit
         anyhow::bail!("the run isn't stored: {why}");
     }
     Ok(Exit::Success)
+}
+
+fn tried(trial: Trial) -> &'static str {
+    match trial {
+        Trial::Faults => "the run without each fault",
+        Trial::Settings => "other settings",
+        _ => "other random draws",
+    }
 }
 
 /// How to explain, with at most about `runs` for the point of no return.

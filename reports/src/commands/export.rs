@@ -12,6 +12,7 @@ use crate::program::Program;
 use crate::run::analysis::Subject;
 use crate::run::happened::Happened;
 use crate::run::past::PastRun;
+use crate::run::story::Story;
 use crate::run::witness::{self, DIFFERS, Witness, lock};
 use crate::run::words::moment;
 use anyhow::{Context, Result, bail};
@@ -47,15 +48,20 @@ pub(crate) fn export(program: &Program, arguments: &ExportArgs) -> Result<Exit> 
     let happened = Happened::of(run.events());
     let comparison =
         StoredRun { folder: run.folder.clone() }.comparison()?.filter(|twin| twin.of_shrunk.is_none());
-    let mut violations = Subject::of(&run, &happened).broken;
+    let subject = Subject::of(&run, &happened);
+    let (blamed, mut violations) =
+        (subject.story().map(Story::faults).unwrap_or_default(), subject.broken.clone());
     violations.sort_by_key(|one| comparison.as_ref().is_some_and(|twin| twin.invariant != one.invariant));
     let broken = violations.first().context("no law is violated in this run: there is nothing to export")?;
     check(&run, arguments)?;
     let decisive_ns = comparison.as_ref().and_then(|twin| Some(twin.decisive.as_ref()?.at_ns));
+    let cause_ns =
+        decisive_ns.map(|at_ns| script::first_ns(&run, &blamed).map_or(at_ns, |first| first.min(at_ns)));
     let from_ns =
-        script::start_ns(&run, arguments.from.or_else(|| decisive_ns.max(script::after_aimed_kill_ns(&run))));
+        script::start_ns(&run, arguments.from.or_else(|| cause_ns.max(script::after_aimed_kill_ns(&run))));
     let (servers, talks) = repeat(program, &run, from_ns)?;
-    let script = Script::of(&run, (broken, comparison.as_ref(), &happened), from_ns, &servers, &talks);
+    let script =
+        Script::of(&run, (broken, comparison.as_ref(), &happened), (from_ns, &blamed), &servers, &talks);
     let folder = &arguments.folder;
     for server in &servers {
         warn_of_copies(run.node(server.index), &server.program);

@@ -85,7 +85,7 @@ pub(crate) fn replay(program: &Program, arguments: &ReplayArgs) -> Result<Exit> 
         eprintln!("  nondeterminism that hasn't reached the history yet:");
         divergence_lines(divergence, &recorded.plan).iter().for_each(|line| eprintln!("  {line}"));
     }
-    show::ways_out(program, report, &reproduce);
+    show::further_commands(program, report, &reproduce);
     Ok(show::exit(report, &happened, arguments.strict))
 }
 

@@ -87,7 +87,7 @@ pub(crate) fn run(program: &Program, arguments: &RunArgs) -> Result<Exit> {
             "warning: {busy}, and that was free, so it couldn't be overloaded: add `--costs costs.toml`"
         );
     }
-    show::ways_out(program, report, &reproduce);
+    show::further_commands(program, report, &reproduce);
     Ok(show::exit(report, &watched.happened, arguments.strict))
 }
 

@@ -1,4 +1,4 @@
-//! Prints a run: a summary, all details with `-v`, or a JSON line.
+//! Prints a run: a summary or a failure's first screen, all details with `-v`, or a JSON line.
 
 use crate::exit::Exit;
 use crate::forms::analysis;
@@ -87,19 +87,21 @@ pub(crate) fn run(program: &Program, shown: &Shown<'_>) {
         () => verdict.painted(paint),
     };
     println!("{verdict}: {}{why}", paint.strong(&title(report)));
-    let next = next(program, report);
-    let mut lines = conclusion::lines(
-        report,
-        (&subject, &analyses),
-        sharing,
-        *figures,
-        (program.stack.as_ref(), next.as_deref()),
-    );
+    let is_brief = is_brief(program, report);
+    let mut lines = if is_brief {
+        conclusion::screen(report, (&subject, &analyses), sharing)
+    } else {
+        conclusion::lines(report, (&subject, &analyses), sharing, *figures, program.stack.as_ref())
+    };
     if *is_measured {
         let text = "requests take the CPU time that was measured on this host; with `--costs none`, computing is free and the run holds";
         lines.extend(conclusion::lines_of("costs", text));
     }
-    lines.iter().chain(&report.books().complaint()).for_each(|line| println!("{}", harmless(line)));
+    lines.extend(report.books().complaint().into_iter().filter(|_| !is_brief));
+    lines.iter().for_each(|line| println!("{}", harmless(line)));
+    if is_brief {
+        println!("{}", next(program, report, reproduce));
+    }
     if program.common.verbose > 0 {
         details(program, shown, &analyses);
     }
@@ -108,12 +110,19 @@ pub(crate) fn run(program: &Program, shown: &Shown<'_>) {
     }
 }
 
-/// The command that leads from a violation to its cause.
-fn next(program: &Program, report: &RunReport) -> Option<String> {
-    report.stored.as_ref().filter(|_| !report.broken().is_empty())?;
+/// Whether only the first screen of a failure is shown.
+fn is_brief(program: &Program, report: &RunReport) -> bool {
+    program.common.verbose == 0 && !report.broken().is_empty()
+}
+
+/// The line with the command that leads from a violation to its cause. A run that isn't stored must be made again.
+fn next(program: &Program, report: &RunReport, reproduce: &Reproduce) -> String {
+    if report.stored.is_none() {
+        return reproduce::pasted("Reproduce with:", &reproduce.line());
+    }
     let store = Some(&program.common.store).filter(|store| *store != Path::new(DEFAULT_STORE));
     let flag = store.map(|store| format!(" --store {}", reproduce::quoted(&store.display().to_string())));
-    Some(format!("{} shrink latest{}", program.call(), flag.unwrap_or_default()))
+    conclusion::next_line(&format!("{} shrink latest{}", program.call(), flag.unwrap_or_default()))
 }
 
 /// The details that the summary leaves out.
@@ -155,6 +164,13 @@ pub(crate) fn laws(program: &Program, laws: &[LawReport]) {
     if !idle.is_empty() {
         let names: Vec<_> = idle.iter().map(|law| law.law.name).collect();
         println!("  not tested: {}", names.join(", "));
+    }
+}
+
+/// Commands to copy after a violation, unless its first screen has given the next one.
+pub(crate) fn further_commands(program: &Program, report: &RunReport, reproduce: &Reproduce) {
+    if !is_brief(program, report) {
+        ways_out(program, report, reproduce);
     }
 }
 

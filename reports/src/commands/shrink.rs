@@ -12,6 +12,7 @@ use crate::program::Program;
 use crate::run::analysis::Subject;
 use crate::run::happened::Happened;
 use crate::run::reproduce::{self, Reproduce, VariantOf};
+use crate::run::story::{Story, words};
 use crate::run::words::{brief, moment};
 use crate::run::{stalls, twin, unsynced};
 use anyhow::{Context, Result, bail};
@@ -59,14 +60,16 @@ pub(crate) fn shrink(program: &Program, arguments: &ShrinkArgs) -> Result<Exit> 
     steps.clear();
     let shrunk = shrunk?;
     let saved = arguments.save.then(|| shrink::save(&shrunk, Path::new(library::REGRESSIONS))).transpose();
+    let story = story(&shrunk);
     if !program.json() {
-        show(&shrunk);
+        show(&shrunk, story.as_ref());
         needs(&shrunk, program.stack.as_ref()).iter().for_each(|line| println!("  {line}"));
     }
     show_stalls(program, &shrunk);
     let left = || limit.map(|limit| limit.saturating_sub(begun.elapsed()));
     let compare = || scenarios::twin::compare(&shrunk, &program.stack, (program.budget(), left()), &stop);
-    let comparison = (!arguments.no_explain).then(compare).flatten();
+    let mut comparison = (!arguments.no_explain).then(compare).flatten();
+    comparison.iter_mut().zip(&story).for_each(|(twins, story)| twin::follow(twins, story, &shrunk.plan));
     let ask = || {
         let options = explaining(program, arguments, &shrunk, comparison.as_ref(), left());
         let explanation = explain_shrunk(&shrunk, &program.stack, &options, &stop);
@@ -215,8 +218,17 @@ pub(super) fn needs(shrunk: &Shrunk, stack: &dyn sim::stack::Stack) -> Option<St
     Some(harmless(&format!("{verb} {}", parts.join(", and "))))
 }
 
-/// What remains of the plan besides its faults.
-fn show(shrunk: &Shrunk) {
+/// The story of the smallest run.
+fn story(shrunk: &Shrunk) -> Option<Story> {
+    let (summary, happened) = (shrunk.report.summary(), Happened::default());
+    let (stored, broken) = (shrunk.report.stored.clone(), vec![shrunk.broken.clone()]);
+    Subject { stored, broken, ..Subject::new(&shrunk.plan, &summary, &happened) }.story().cloned()
+}
+
+/// Its `story`, and what remains of the plan besides its faults.
+fn show(shrunk: &Shrunk, story: Option<&Story>) {
+    let sentences = story.into_iter().flat_map(|story| words::sentences(story, &shrunk.plan));
+    sentences.for_each(|sentence| println!("{}", harmless(&sentence)));
     println!("{}: {}", shrunk.broken.invariant, harmless(&brief(&shrunk.broken.message)));
     println!("  from {}", size(&shrunk.before));
     println!("  to   {}, in {}", size(&shrunk.after), counted(shrunk.runs, "run"));

@@ -9,12 +9,14 @@ use crate::run::loss::Confirmations;
 use crate::run::measures::{latencies, quantile};
 use crate::run::past::PastRun;
 use crate::run::requests::{Clients, Step, brings_own_clients};
+use crate::run::story::{self, Confirmation, Record, Story};
 use crate::run::words::{self, Values};
 use invariants::store::{LostWrite, lost_writes};
 use invariants::{Verdict, all_laws, processes, recovers};
 use scenarios::explain::Explanation;
 use scenarios::store::Broken;
 use serde::Serialize;
+use sim::fault::{Leaders, Outage};
 use sim::history::{Event, Fact, Id, NodeIndex};
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
@@ -66,6 +68,13 @@ pub(super) struct Data<'a> {
     /// The violations, in the terminal's order, except that the one about the first lost write leads.
     #[serde(skip)]
     pub(super) broken: Vec<Broken>,
+    #[serde(skip)]
+    pub(super) story: Option<Story>,
+    /// The steps of that, or else the operations that the first violation names.
+    #[serde(skip)]
+    pub(super) steps: Vec<story::Step>,
+    #[serde(skip)]
+    pub(super) confirmations: Vec<Confirmation>,
     /// What programs logged at the time of the first, the most telling first.
     #[serde(skip)]
     pub(super) rare: Vec<Rare>,
@@ -109,6 +118,16 @@ pub(super) struct FaultData {
     pub(super) start_ns: u64,
     pub(super) end_ns: u64,
     pub(super) lanes: Vec<u32>,
+    /// For a partition, the lanes of its smaller side and of the other.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) sides: Option<[Vec<u32>; 2]>,
+}
+
+impl FaultData {
+    /// Whether `lane` is on the larger side of a partition.
+    pub(super) fn spares(&self, lane: u32) -> bool {
+        self.sides.as_ref().is_some_and(|[_, larger]| larger.contains(&lane))
+    }
 }
 
 /// Lanes of nodes that share something.
@@ -183,8 +202,14 @@ pub(super) fn of<'a>(page: &'a Page<'a>) -> Data<'a> {
     let mut left_out = Vec::new();
     let programs = plan.is_programs();
     let mut lost_writes = if programs { lost_writes(plan, page.run.events()) } else { Vec::new() };
-    let mut broken = Subject::new(plan, summary, &page.happened).broken;
-    put_first(&mut broken, &mut lost_writes);
+    let subject = Subject::of(page.run, &page.happened);
+    let (story, mut broken) = (subject.story().cloned(), subject.broken.clone());
+    put_first(&mut broken, &mut lost_writes, story.as_ref());
+    let contradiction = || {
+        let first = broken.first().filter(|first| story::is_about_values(first))?;
+        Some(story::contradiction(subject.record()?, first))
+    };
+    let steps = story.as_ref().map(|story| story.steps.clone()).or_else(contradiction).unwrap_or_default();
     let values = Values::of(page.run.events());
     let is_down = summary.verdicts.get(recovers::LAW.name) == Some(&Verdict::Violated);
     let outage = (programs && is_down).then(|| outage(page.run)).flatten();
@@ -218,6 +243,9 @@ pub(super) fn of<'a>(page: &'a Page<'a>) -> Data<'a> {
         lost_writes,
         messages: page.happened.confirmations(plan),
         broken,
+        story,
+        steps,
+        confirmations: subject.record().map(Record::confirmations).unwrap_or_default(),
         rare: rare.unwrap_or_default(),
         outage,
         values,
@@ -230,11 +258,15 @@ pub(super) fn is_about(broken: &Broken, lost: &LostWrite) -> bool {
     broken.ids.iter().any(|id| *id == lost.id || words::is_of_request(&lost.noticed.fact, *id))
 }
 
-/// Moves the first violation about a lost write, and that write, to the front. So the headline, the line below it and the story
-/// speak of the same key.
-fn put_first(broken: &mut [Broken], lost: &mut [LostWrite]) {
+/// Moves the violation of the `story` and its write to the front, or else the first violation about a lost write. So the headline
+/// and all below it speak of the same key.
+fn put_first(broken: &mut [Broken], lost: &mut [LostWrite], story: Option<&Story>) {
+    let told = story.and_then(|story| {
+        let write = lost.iter().position(|lost| story.value() == Some(lost.id))?;
+        Some((broken.iter().position(|one| one.fingerprint == story.fingerprint)?, write))
+    });
     let pair = |(at, one): (usize, &Broken)| Some((at, lost.iter().position(|lost| is_about(one, lost))?));
-    if let Some((violation, write)) = broken.iter().enumerate().find_map(pair) {
+    if let Some((violation, write)) = told.or_else(|| broken.iter().enumerate().find_map(pair)) {
         broken[..=violation].rotate_right(1);
         lost[..=write].rotate_right(1);
     }
@@ -305,10 +337,18 @@ pub(crate) fn fault_times(run: &PastRun) -> BTreeMap<u32, (u64, u64)> {
 }
 
 fn faults(page: &Page<'_>) -> Vec<FaultData> {
-    let mut lanes: BTreeMap<u32, Vec<u32>> = BTreeMap::new();
+    let (plan, mut leaders) = (&page.run.plan, Leaders::default());
+    let (mut lanes, mut sides) = (BTreeMap::<u32, Vec<u32>>::new(), BTreeMap::new());
+    let as_lanes = |nodes: &[NodeIndex]| Vec::from_iter(nodes.iter().map(|node| node.0));
     for event in page.run.events() {
-        if let Fact::FaultStart { fault, nodes } = &event.fact {
-            lanes.insert(*fault, nodes.iter().map(|node| node.0).collect());
+        leaders.observe(&event);
+        let Fact::FaultStart { fault, nodes } = &event.fact else { continue };
+        lanes.insert(*fault, as_lanes(nodes));
+        let inject = plan.faults.get(*fault as usize).map(|fault| &fault.inject);
+        let partition = inject.filter(|inject| inject.kind().outage == Outage::Links);
+        if let Some(mut both) = partition.and_then(|inject| story::sides(plan, inject, nodes, &leaders)) {
+            both.sort_by_key(Vec::len);
+            sides.insert(*fault, both.map(|side| as_lanes(&side)));
         }
     }
     let times = fault_times(page.run);
@@ -323,6 +363,7 @@ fn faults(page: &Page<'_>) -> Vec<FaultData> {
             start_ns,
             end_ns,
             lanes: lanes.remove(&index).unwrap_or_default(),
+            sides: sides.remove(&index),
         }
     };
     (0..).zip(&page.run.plan.faults).zip(page.happened.all_faults(&page.run.plan)).map(data).collect()

@@ -1,4 +1,5 @@
 //! Draws the map of a run: its programs and their connections, each marked by what became of it in the books.
+//! Only the programs in which harm was done, and what isn't judged, have a colour.
 
 use crate::layout::{self, BOX, Point};
 use invariants::books::{Books, Standing, Subject};
@@ -23,7 +24,7 @@ fn look(standing: Option<&Standing>) -> (&'static str, &'static str) {
     }
 }
 
-pub(super) fn draw(map: &Map, books: &Books, markup: &mut Markup) {
+pub(super) fn draw(map: &Map, books: &Books, harmed: &BTreeSet<&str>, markup: &mut Markup) {
     let ends = map.links.iter().flat_map(|link| [&link.from, &link.to]);
     let names = Vec::from_iter(BTreeSet::from_iter(map.programs.keys().chain(ends).map(String::as_str)));
     let index = |name: &str| names.iter().position(|own| *own == name).unwrap_or_default();
@@ -54,14 +55,16 @@ pub(super) fn draw(map: &Map, books: &Books, markup: &mut Markup) {
             svg.element("g", &[("class", &look(worst).0)], |group| connection(group, links, corners));
         }
         for (name, place) in names.iter().zip(&placed.boxes) {
-            let (class, sign) = look(standing(Subject::Program((*name).to_owned())));
+            let own = standing(Subject::Program((*name).to_owned()));
+            let (class, sign) = if harmed.contains(name) { ("harmed", "✗") } else { look(own) };
             svg.element("g", &[("class", &class)], |group| {
                 frame(group, *place, sign, [name, &caption(map, name)])
             });
         }
     });
     let legend = "✓ judged, ? not judged, ○ accepted as not judged, – holds no work. An arrow leads from the program that connects.";
-    markup.leaf("p", &[("class", &"quiet")], legend);
+    let harm = if harmed.is_empty() { "" } else { "✗ the harm was done here, " };
+    markup.leaf("p", &[("class", &"quiet")], format_args!("{harm}{legend}"));
 }
 
 fn connection(svg: &mut Markup, links: &[&Link], corners: &[Point]) {

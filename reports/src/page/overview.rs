@@ -1,9 +1,12 @@
 //! The picture with which a run's page opens: the faults, the users' harm and the state of each node, on one time axis.
+//! If the run has a story, the axis has only its time, and each step has a pin.
 //!
 //! It is HTML with positions in percent, so its words keep their size on any screen.
 
 use super::Page;
 use super::data::Data;
+use super::story::{self, Pin};
+use crate::run::happened::Struck;
 use crate::run::words::moment;
 use invariants::outage::{Requests, Window};
 use render::markup::Markup;
@@ -19,11 +22,18 @@ const BARS: u64 = 80;
 const ROWS_MOST: usize = 12;
 /// Maximum number of steps on the axis.
 const STEPS_MOST: u64 = 6;
+/// The least time that the axis of a story has.
+const STORY_NS: u64 = 1_000_000_000;
+/// Confirmations within this share of the axis have one mark.
+const MARKS: u64 = 250;
 /// The class of each sign in the legend, and its meaning.
-const LEGEND: [(&str, &str); 9] = [
+const LEGEND: [(&str, &str); 12] = [
     ("struck", "fault"),
+    ("apart", "cut off"),
+    ("across", "the other side"),
     ("served", "served"),
     ("unserved", "failed"),
+    ("kept", "confirms a write"),
     ("gone", "confirmed, then lost"),
     ("alive", "up"),
     ("leads", "leader"),
@@ -50,6 +60,47 @@ impl Span {
 struct Row {
     label: String,
     spans: Vec<Span>,
+    /// The node, if it has the row for itself.
+    node: Option<NodeIndex>,
+}
+
+impl Row {
+    fn of(label: String, spans: Vec<Span>) -> Self {
+        Self { label, spans, node: None }
+    }
+}
+
+/// The time that the picture shows.
+#[derive(Clone, Copy)]
+struct Axis {
+    from_ns: u64,
+    to_ns: u64,
+}
+
+impl Axis {
+    /// The time of the steps, with room for their words; or else the run until `end_ns`.
+    fn of(data: &Data<'_>, end_ns: u64) -> Self {
+        let times = || data.steps.iter().map(|step| step.at_ns);
+        let Some((first_ns, last_ns)) = times().min().zip(times().max()) else {
+            return Self { from_ns: 0, to_ns: end_ns };
+        };
+        let length_ns = (last_ns - first_ns).max(STORY_NS);
+        let from_ns = if data.story.is_some() { first_ns.saturating_sub(length_ns / 4) } else { 0 };
+        Self { from_ns, to_ns: last_ns + (last_ns - from_ns).max(STORY_NS) / 4 }
+    }
+
+    fn length_ns(self) -> u64 {
+        self.to_ns - self.from_ns
+    }
+
+    fn has(self, span: &Span) -> bool {
+        span.from_ns <= self.to_ns && span.to_ns >= self.from_ns
+    }
+
+    /// Where a time is, in hundredths of a percent.
+    fn place(self, at_ns: u64) -> u64 {
+        share(at_ns.saturating_sub(self.from_ns), self.length_ns())
+    }
 }
 
 /// The number of requests that were sent in a bar's time, and of those that failed.
@@ -58,11 +109,15 @@ type Bar = (u64, u64);
 pub(super) fn draw(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
     let mut requests = Requests::new(&page.run.plan);
     page.run.events().for_each(|event| requests.observe(&event));
-    let (faults, harm) = (faults(page, data), harm(data));
-    let end_ns = end_ns(page, data, &requests);
-    let nodes = nodes(page, data, end_ns);
+    let axis = Axis::of(data, end_ns(page, data, &requests));
+    let [faults, mut harm, nodes] =
+        [faults(page, data), harm(data), nodes(page, data, axis)].map(|mut rows| {
+            rows.iter_mut().for_each(|row| row.spans.retain(|span| axis.has(span)));
+            rows
+        });
+    harm.retain(|row| !row.spans.is_empty());
     let bars = Vec::from_iter((0..BARS).map(|index| {
-        let [from_ns, to_ns] = [index, index + 1].map(|index| end_ns / BARS * index);
+        let [from_ns, to_ns] = [index, index + 1].map(|index| axis.from_ns + axis.length_ns() / BARS * index);
         let seen = requests.availability(Window { from_ns, to_ns, healed_ns: from_ns }, |_| true);
         (seen.sent, seen.failed)
     }));
@@ -75,32 +130,54 @@ pub(super) fn draw(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
             .into_iter()
             .filter_map(|(class, is)| is.then_some(class)),
     );
-    markup.element("figure", &[("id", &"overview")], |markup| {
-        faults.iter().for_each(|one| row(one, "of-faults", end_ns, markup));
-        if sent > 0 {
-            track(&format!("requests: {failed} of {sent} failed"), "of-users", markup, |markup| {
-                users(&bars, markup)
-            });
-        }
-        harm.iter().for_each(|one| row(one, "of-harm", end_ns, markup));
-        nodes.iter().for_each(|one| row(one, "of-node", end_ns, markup));
-        track("", "of-time", markup, |markup| axis(end_ns, markup));
-        markup.element("figcaption", &[], |markup| {
-            for (class, meaning) in LEGEND.iter().filter(|(class, _)| drawn.contains(class)) {
-                markup.element("span", &[], |markup| {
-                    markup.leaf("i", &[("class", class)], "");
-                    markup.text(meaning);
-                });
-            }
-            if end_ns < data.end_ns {
-                markup.leaf(
-                    "span",
-                    &[],
-                    format!("The run goes on until {}.", sim::text::length(data.end_ns)),
-                );
-            }
+    // A step whose node has no row stands on that of the clients.
+    let pins = |node: Option<NodeIndex>| {
+        let has_row = |node: &NodeIndex| nodes.iter().any(|row| row.node == Some(*node));
+        let own = (1..).zip(&data.steps).filter(|(_, step)| step.node.filter(has_row) == node);
+        let mut pins = Vec::from_iter(own.map(|(number, step)| Pin {
+            number: data.story.as_ref().map(|_| number),
+            step,
+            place: axis.place(step.at_ns),
+        }));
+        pins.sort_by_key(|pin| pin.place);
+        pins
+    };
+    let plan = &page.run.plan;
+    let row = |row: &Row, class: &str, markup: &mut Markup| {
+        let pins = row.node.map(|node| pins(Some(node))).unwrap_or_default();
+        track(&row.label, class, story::height(&pins), markup, |markup| {
+            spans(&row.spans, axis, markup);
+            story::draw(&pins, plan, markup);
         });
+    };
+    markup.element("figure", &[("id", &"overview")], |markup| {
+        faults.iter().filter(|one| !one.spans.is_empty()).for_each(|one| row(one, "of-faults", markup));
+        nodes.iter().for_each(|one| row(one, "of-node", markup));
+        let others = pins(None);
+        if !others.is_empty() {
+            let height = story::height(&others);
+            track("", "of-steps", height, markup, |markup| story::draw(&others, plan, markup));
+        }
+        if sent > 0 {
+            let label = format!("requests: {failed} of {sent} failed");
+            track(&label, "of-users", 0, markup, |markup| users(&bars, markup));
+        }
+        harm.iter().for_each(|one| row(one, "of-harm", markup));
+        track("", "of-time", 0, markup, |markup| ticks(axis, markup));
+        markup.element("figcaption", &[], |markup| legend(&drawn, axis, data.end_ns, markup));
     });
+}
+
+fn legend(drawn: &BTreeSet<&str>, axis: Axis, end_ns: u64, markup: &mut Markup) {
+    for (class, meaning) in LEGEND.iter().filter(|(class, _)| drawn.contains(class)) {
+        markup.element("span", &[], |markup| {
+            markup.leaf("i", &[("class", class)], "");
+            markup.text(meaning);
+        });
+    }
+    if axis.to_ns < end_ns {
+        markup.leaf("span", &[], format!("The run goes on until {}.", sim::text::length(end_ns)));
+    }
 }
 
 /// Where the axis ends. A long wait for the final reads would squeeze all that happened.
@@ -128,7 +205,7 @@ fn faults(page: &Page<'_>, data: &Data<'_>) -> Vec<Row> {
         let label = fault.kind.replace('-', " ");
         match rows.iter_mut().find(|row| row.label == label) {
             Some(row) => row.spans.push(span),
-            None => rows.push(Row { label, spans: vec![span] }),
+            None => rows.push(Row::of(label, vec![span])),
         }
     }
     let mut versions = BTreeSet::new();
@@ -140,12 +217,12 @@ fn faults(page: &Page<'_>, data: &Data<'_>) -> Vec<Row> {
     });
     let spans = Vec::from_iter(pushes);
     if !spans.is_empty() && !page.happened.versions(&page.run.plan).is_empty() {
-        rows.push(Row { label: "config push".to_owned(), spans });
+        rows.push(Row::of("config push".to_owned(), spans));
     }
     rows
 }
 
-/// What was lost, at the times of its confirmation, and the violations.
+/// What was lost, at the times of its confirmation, and the violations if no step shows them.
 fn harm(data: &Data<'_>) -> Vec<Row> {
     let is_broken = |law: &str| data.broken.iter().any(|one| one.invariant == law);
     let is_lost = data.programs || is_broken(invariants::delivery::LAW.name);
@@ -156,9 +233,32 @@ fn harm(data: &Data<'_>) -> Vec<Row> {
     let label = format!("{} lost", lost.len());
     lost.sort_by_key(|span| span.from_ns);
     lost.dedup_by_key(|span| span.from_ns / (data.end_ns / 2_000).max(1));
-    let found = data.broken.iter().map(|one| Span::at("found", one.at_ns, &one.message)).collect();
-    let rows = [Row { label, spans: lost }, Row { label: "violations".to_owned(), spans: found }];
-    rows.into_iter().filter(|row| !row.spans.is_empty()).collect()
+    let found = data.broken.iter().filter(|_| data.story.is_none());
+    let found = found.map(|one| Span::at("found", one.at_ns, &one.message)).collect();
+    vec![Row::of(label, lost), Row::of("violations".to_owned(), found)]
+}
+
+/// The faults of a node. In a partition, it is on one of the two sides, or on neither.
+fn hits(page: &Page<'_>, data: &Data<'_>, node: NodeIndex) -> Vec<Span> {
+    let own = page.happened.struck().filter(|fault| fault.nodes.contains(&node));
+    let span = |struck: Struck<'_>| {
+        let fault = data.faults.get(struck.index)?;
+        let side = if fault.spares(node.0) { "across" } else { "apart" };
+        let class = if fault.sides.is_some() { side } else { "struck" };
+        Some(Span { class, from_ns: struck.from_ns, to_ns: struck.to_ns, title: fault.words.clone() })
+    };
+    own.filter_map(span).collect()
+}
+
+/// When a node confirmed writes. They show who serves where nobody is known to lead.
+fn confirmations(data: &Data<'_>, node: NodeIndex, axis: Axis) -> Vec<Span> {
+    let own = data.confirmations.iter().filter(|one| one.server == node);
+    let marks = own.map(|one| ((one.is_lost, one.at_ns / (axis.length_ns() / MARKS).max(1)), one.at_ns));
+    let span = |((is_lost, _), at_ns)| match is_lost {
+        true => Span::at("gone", at_ns, "it confirms a write that is lost"),
+        false => Span::at("kept", at_ns, "it confirms a write"),
+    };
+    BTreeMap::from_iter(marks).into_iter().map(span).filter(|span| axis.has(span)).collect()
 }
 
 /// The times in which each node led.
@@ -194,17 +294,14 @@ fn leaders(page: &Page<'_>, end_ns: u64) -> BTreeMap<NodeIndex, Vec<Span>> {
     spans
 }
 
-/// The servers, those with most trouble first. Those of a role with the same fate share a row, and so do all to which nothing happened.
-fn nodes(page: &Page<'_>, data: &Data<'_>, end_ns: u64) -> Vec<Row> {
-    let mut leaders = leaders(page, end_ns);
-    let alive = Span { class: "alive", from_ns: 0, to_ns: end_ns, title: "up".to_owned() };
+/// The servers, those of the story and those with most trouble first. Those of a role with the same fate share a row, and so do all to which nothing happened.
+fn nodes(page: &Page<'_>, data: &Data<'_>, axis: Axis) -> Vec<Row> {
+    let mut leaders = leaders(page, data.end_ns);
+    let alive = Span { class: "alive", from_ns: 0, to_ns: data.end_ns, title: "up".to_owned() };
     let mut all = Vec::new();
     for (lane, node) in (0..).zip(&page.run.plan.nodes).filter(|(_, node)| !node.is_client()) {
         let index = NodeIndex(lane);
-        let hit = page.happened.struck().filter(|fault| fault.nodes.contains(&index)).filter_map(|fault| {
-            let title = data.faults.get(fault.index)?.words.clone();
-            Some(Span { class: "struck", from_ns: fault.from_ns, to_ns: fault.to_ns, title })
-        });
+        let hit = hits(page, data, index).into_iter();
         let down = data.down.iter().filter(|down| down.lane == lane).map(|down| Span {
             to_ns: down.to_ns,
             ..Span::at("off", down.from_ns, &format!("down ({})", down.cause))
@@ -212,62 +309,71 @@ fn nodes(page: &Page<'_>, data: &Data<'_>, end_ns: u64) -> Vec<Row> {
         let exits = page.happened.exits.all().iter().filter(|exit| exit.node == index);
         let exits = exits.filter_map(|exit| Some(Span::at("ended", exit.at_ns, exit.why.as_ref()?)));
         let led = leaders.remove(&index).unwrap_or_default();
-        all.push((node, Vec::from_iter(hit.chain([alive.clone()]).chain(led).chain(down).chain(exits))));
+        let spans = hit.chain([alive.clone()]).chain(led).chain(down).chain(exits);
+        let spans = spans.filter(|span| axis.has(span)).chain(confirmations(data, index, axis));
+        all.push(((node, index), Vec::from_iter(spans)));
     }
+    let is_told = |node: NodeIndex| data.steps.iter().any(|step| step.node == Some(node));
     let weight = |spans: &[Span]| {
-        ["ended", "off", "struck", "leads"].map(|class| spans.iter().any(|span| span.class == class))
+        let classes = ["apart", "ended", "off", "struck", "leads", "across", "kept"];
+        classes.map(|class| spans.iter().any(|span| span.class == class))
     };
-    all.sort_by_key(|(_, spans)| Reverse(weight(spans)));
-    let calm = all.split_off(all.partition_point(|(_, spans)| spans.len() > 1));
-    let is_crowded = all.len() > ROWS_MOST;
+    let is_calm = |node: NodeIndex, spans: &[Span]| spans.len() <= 1 && !is_told(node);
+    let is_crowded = all.iter().filter(|((_, node), spans)| !is_calm(*node, spans)).count() > ROWS_MOST;
+    all.sort_by_key(|((_, node), spans)| (is_calm(*node, spans), Reverse((is_told(*node), weight(spans)))));
+    let calm = all.split_off(all.partition_point(|((_, node), spans)| !is_calm(*node, spans)));
     let shape = |spans: &[Span]| {
-        Vec::from_iter(spans.iter().map(|span| (span.class, span.from_ns / (end_ns / BARS))))
+        Vec::from_iter(spans.iter().map(|span| (span.class, span.from_ns / (axis.length_ns() / BARS))))
     };
-    let groups = all
-        .chunk_by(|one, other| is_crowded && one.0.role == other.0.role && shape(&one.1) == shape(&other.1));
+    let groups = all.chunk_by(|((one, node), own), ((other, _), others)| {
+        is_crowded && !is_told(*node) && one.role == other.role && shape(own) == shape(others)
+    });
     let (mut rows, mut hidden) = (Vec::new(), 0);
     for group in groups {
         let label = match group {
             _ if rows.len() == ROWS_MOST => None,
-            [(node, _)] => Some(node.name.clone()),
-            _ => Some(format!("{} × {}", group.len(), group[0].0.role)),
+            [((node, index), _)] => Some((node.name.clone(), Some(*index))),
+            _ => Some((format!("{} × {}", group.len(), group[0].0.0.role), None)),
         };
         hidden += if label.is_none() { group.len() } else { 0 };
-        rows.extend(label.map(|label| Row { label, spans: group[0].1.clone() }));
+        rows.extend(label.map(|(label, node)| Row { label, spans: group[0].1.clone(), node }));
     }
-    rows.extend((hidden > 0).then(|| Row { label: format!("{hidden} more: see below"), spans: Vec::new() }));
+    rows.extend((hidden > 0).then(|| Row::of(format!("{hidden} more: see below"), Vec::new())));
     let label = match &calm[..] {
         [] => None,
-        [(node, _)] => Some(node.name.clone()),
+        [((node, _), _)] => Some(node.name.clone()),
         _ => Some(counted(calm.len(), if rows.is_empty() { "node" } else { "other node" })),
     };
-    rows.extend(label.map(|label| Row { label, spans: vec![alive] }));
+    rows.extend(label.map(|label| Row::of(label, vec![alive])));
     rows
 }
 
-/// `part` of `whole`, in percent.
-fn percent(part: u64, whole: u64) -> String {
-    let hundredths = u128::from(part.min(whole)) * 10_000 / u128::from(whole.max(1));
+/// `part` of `whole`, in hundredths of a percent.
+fn share(part: u64, whole: u64) -> u64 {
+    u64::try_from(u128::from(part.min(whole)) * 10_000 / u128::from(whole.max(1))).unwrap_or(0)
+}
+
+fn percent(hundredths: u64) -> String {
     format!("{}.{:02}%", hundredths / 100, hundredths % 100)
 }
 
-fn track(label: &str, class: &str, markup: &mut Markup, inside: impl FnOnce(&mut Markup)) {
-    markup.element("div", &[("class", &format!("track {class}"))], |markup| {
+/// `room` is for the pins above it, in pixels.
+fn track(label: &str, class: &str, room: usize, markup: &mut Markup, inside: impl FnOnce(&mut Markup)) {
+    let (class, style) = (format!("track {class}"), format!("padding-top:{room}px"));
+    let attributes: [(&str, &dyn Display); 2] = [("class", &class), ("style", &style)];
+    markup.element("div", &attributes[..if room > 0 { 2 } else { 1 }], |markup| {
         markup.leaf("span", &[], label);
         markup.element("div", &[], inside);
     });
 }
 
-fn row(row: &Row, class: &str, end_ns: u64, markup: &mut Markup) {
-    track(&row.label, class, markup, |markup| {
-        for Span { class, from_ns, to_ns, title } in &row.spans {
-            let width = percent((*to_ns).min(end_ns).saturating_sub(*from_ns), end_ns);
-            let place = format!("left:{};width:{width}", percent(*from_ns, end_ns));
-            let attributes: [(&str, &dyn Display); 3] =
-                [("class", class), ("style", &place), ("title", title)];
-            markup.leaf("i", &attributes, "");
-        }
-    });
+fn spans(all: &[Span], axis: Axis, markup: &mut Markup) {
+    for Span { class, from_ns, to_ns, title } in all {
+        let [left, right] = [from_ns, to_ns].map(|at_ns| axis.place(*at_ns));
+        let place = format!("left:{};width:{}", percent(left), percent(right.saturating_sub(left)));
+        let attributes: [(&str, &dyn Display); 3] = [("class", class), ("style", &place), ("title", title)];
+        markup.leaf("i", &attributes, "");
+    }
 }
 
 /// The requests by the time at which they were sent: failed ones below served ones.
@@ -277,7 +383,8 @@ fn users(bars: &[Bar], markup: &mut Markup) {
         for (class, count) in
             [("served", *sent), ("unserved", *failed)].into_iter().filter(|(_, count)| *count > 0)
         {
-            let place = format!("left:{};height:{}", percent(index, BARS), percent(count, most));
+            let place =
+                format!("left:{};height:{}", percent(share(index, BARS)), percent(share(count, most)));
             let title = format!("{failed} of {} failed", counted(*sent, "request"));
             let attributes: [(&str, &dyn Display); 3] =
                 [("class", &class), ("style", &place), ("title", &title)];
@@ -286,10 +393,10 @@ fn users(bars: &[Bar], markup: &mut Markup) {
     }
 }
 
-fn axis(end_ns: u64, markup: &mut Markup) {
-    let step_ns = super::picture::step_ns(end_ns, STEPS_MOST);
-    for at_ns in (0..=end_ns / step_ns).map(|tick| tick * step_ns) {
-        let place = format!("left:{}", percent(at_ns, end_ns));
+fn ticks(axis: Axis, markup: &mut Markup) {
+    let step_ns = super::picture::step_ns(axis.length_ns(), STEPS_MOST);
+    for at_ns in (axis.from_ns.div_ceil(step_ns)..=axis.to_ns / step_ns).map(|tick| tick * step_ns) {
+        let place = format!("left:{}", percent(axis.place(at_ns)));
         markup.leaf("b", &[("style", &place)], super::picture::tick_name(at_ns, step_ns));
     }
 }

@@ -198,7 +198,8 @@ fn faults(data: &Data<'_>, frame: &Frame, markup: &mut Markup) {
             band(y, FAULT - 3, "band", &pattern, markup);
             for lane in &fault.lanes {
                 if let Some(middle) = frame.lane_y.get(lane) {
-                    band(middle - LANE / 2 + 1, LANE - 2, "band", &pattern, markup);
+                    let class = if fault.spares(*lane) { "band across" } else { "band" };
+                    band(middle - LANE / 2 + 1, LANE - 2, class, &pattern, markup);
                 }
             }
             let late = fault.start_ns > frame.end_ns / 5 * 4;

@@ -9,12 +9,13 @@ pub(super) use headline::headline;
 
 use super::data::Data;
 use super::passage::{self, Hop};
+use super::sequence::Sequence;
 use super::sign::SIGNS;
-use super::story::Story;
-use super::{Page, map, overview, picture};
+use super::{Page, map, overview, picture, story};
 use crate::run::analysis::{Analysis, Subject, Topic};
 use crate::run::cause;
 use crate::run::failures::{self, Failure};
+use crate::run::likely;
 use crate::run::path::{self, Path};
 use crate::run::requests::brings_own_clients;
 use crate::run::words::{self, brief, moment};
@@ -28,8 +29,8 @@ use sim::text::length;
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-/// Maximum number of requests with a story.
-const STORIES_MOST: usize = 3;
+/// Maximum number of requests with a sequence diagram.
+const SEQUENCES_MOST: usize = 3;
 
 pub(super) fn write(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
     let ids = requests(page, data);
@@ -39,6 +40,7 @@ pub(super) fn write(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
         call: page.call.clone(),
         paths,
         broken: data.broken.clone(),
+        story: data.story.clone().into(),
         ..Subject::of(page.run, &page.happened)
     };
     let found = crate::run::analyses::of(&subject);
@@ -46,7 +48,7 @@ pub(super) fn write(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
     markup.element("main", &[], |markup| {
         let has_gaps = page.run.capsule.books.close().is_none();
         if has_gaps {
-            system_map(page, markup);
+            system_map(page, &subject, markup);
         }
         analyses::sections(&found, Topic::Cause, markup);
         analyses::sections(&found, Topic::Harm, markup);
@@ -55,7 +57,7 @@ pub(super) fn write(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
         if let Some(explanation) = &page.run.explanation {
             section("why", "Why it fails", markup, |markup| account::explained(explanation, markup));
         }
-        stories(page, data, &ids, hops, markup);
+        sequences(page, data, &ids, hops, markup);
         if let Some(why) = ways.as_ref().err().filter(|_| !ids.is_empty()) {
             markup.leaf(
                 "p",
@@ -71,7 +73,7 @@ pub(super) fn write(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
             section("sharing", "P^N and the measured value", markup, |markup| account::sharing(page, markup));
         }
         if !has_gaps {
-            system_map(page, markup);
+            system_map(page, &subject, markup);
         }
         analyses::sections(&found, Topic::Setup, markup);
         section("left-out", "Not on this page", markup, |markup| left_out(page, data, markup));
@@ -80,10 +82,10 @@ pub(super) fn write(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
 }
 
 /// The map, if the plan has one, and what isn't judged in it.
-fn system_map(page: &Page<'_>, markup: &mut Markup) {
+fn system_map(page: &Page<'_>, subject: &Subject<'_>, markup: &mut Markup) {
     let (Some(map), books) = (Map::of(&page.run.plan.settings), &page.run.capsule.books) else { return };
     section("map", "The system without faults", markup, |markup| {
-        map::draw(&map, books, markup);
+        map::draw(&map, books, &likely::roles(subject), markup);
         for (subject, reason) in books.gaps() {
             let cure = reason.cure().map(|cure| format!(" Cure: {cure}.")).unwrap_or_default();
             markup.element("p", &[], |markup| {
@@ -122,9 +124,10 @@ fn header(page: &Page<'_>, data: &Data<'_>, found: &[Analysis], markup: &mut Mar
     markup.leaf("p", &[("class", &"title")], page.run.title());
     markup.leaf("h1", &[("class", &class), ("id", &"verdict")], format!("{sign}{}", page.headline(data)));
     page.findings.iter().enumerate().for_each(|(index, story)| diagram::section(markup, story, index > 0));
+    data.story.iter().for_each(|one| story::tell(one, &page.run.plan, markup));
     overview::draw(page, data, markup);
     analyses::leads(found, markup);
-    if let Some(outage) = page.run.capsule.outage.filter(|_| broken) {
+    if let Some(outage) = page.run.capsule.outage.filter(|_| broken && data.story.is_none()) {
         markup.leaf("p", &[("class", &"lead")], format!("An outage of {outage}."));
     }
     violations(page, data, markup);
@@ -284,7 +287,7 @@ pub(super) fn requests(page: &Page<'_>, data: &Data<'_>) -> Vec<Id> {
     // Lost acknowledged requests first, since most readers understand them at once.
     ids.sort_by_key(|id| !data.lost(*id) && !data.lost_writes.iter().any(|lost| lost.id == *id));
     ids.retain(|id| Some(*id) != page.request);
-    page.request.into_iter().chain(ids).take(STORIES_MOST).collect()
+    page.request.into_iter().chain(ids).take(SEQUENCES_MOST).collect()
 }
 
 /// The ways of the requests `ids` that the history lacks, or why they aren't known.
@@ -301,18 +304,18 @@ fn ways(page: &Page<'_>, data: &Data<'_>, ids: &[Id]) -> Result<(Vec<Hop>, Vec<P
     Ok((paths.iter().flat_map(passage::hops_of).collect(), paths))
 }
 
-fn stories(page: &Page<'_>, data: &Data<'_>, ids: &[Id], hops: &[Hop], markup: &mut Markup) {
+fn sequences(page: &Page<'_>, data: &Data<'_>, ids: &[Id], hops: &[Hop], markup: &mut Markup) {
     for (index, id) in ids.iter().copied().enumerate() {
         let hops: Vec<Hop> = hops.iter().filter(|hop| hop.id == id).copied().collect();
-        let story = Story::of(page, data, (id, page.request == Some(id)), &hops);
+        let sequence = Sequence::of(page, data, (id, page.request == Some(id)), &hops);
         markup.element("section", &[("class", &"story-box")], |markup| {
             if index == 0 {
-                markup.leaf("h2", &[], story.title());
-                story.draw(page.run, markup);
+                markup.leaf("h2", &[], sequence.title());
+                sequence.draw(page.run, markup);
             } else {
                 markup.element("details", &[], |markup| {
-                    markup.leaf("summary", &[], story.title());
-                    story.draw(page.run, markup);
+                    markup.leaf("summary", &[], sequence.title());
+                    sequence.draw(page.run, markup);
                 });
             }
         });

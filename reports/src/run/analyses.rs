@@ -5,11 +5,12 @@ use super::happened::Happened;
 use super::past::PastRun;
 use super::{
     calls, cause, clues, damage, exits, flake, likely, lost, messages, software, stalls, suspects, system,
-    troubles, twin, unmodelled, unsynced,
+    told, troubles, twin, unmodelled, unsynced,
 };
 
 /// Within a topic, they are shown in this order.
 const ALL: &[fn(&Subject<'_>) -> Analysis] = &[
+    told::analysis,
     lost::analysis,
     messages::analysis,
     exits::analysis,

@@ -6,6 +6,7 @@
 use super::happened::Happened;
 use super::past::PastRun;
 use super::path::Path;
+use super::story::{self, Record, Story};
 use invariants::{Verdict, processes};
 use scenarios::expectation::Judgement;
 use scenarios::store::{Broken, RunSummary, StoredRun};
@@ -14,6 +15,7 @@ use serde_json::{Map, Value, json};
 use sim::history::{self, Event, NodeIndex};
 use sim::plan::Plan;
 use sim::stack::Stack;
+use std::cell::OnceCell;
 
 /// Number of violations that a summary shows.
 pub(crate) const VIOLATIONS_MOST: usize = 3;
@@ -34,6 +36,9 @@ pub(crate) struct Subject<'a> {
     pub(crate) wants_details: bool,
     /// The paths of requests, if the run has been repeated to trace them.
     pub(crate) paths: &'a [Path],
+    /// Its history is read for these when they are first asked for.
+    pub(crate) record: OnceCell<Option<Record>>,
+    pub(crate) story: OnceCell<Option<Story>>,
 }
 
 impl<'a> Subject<'a> {
@@ -49,6 +54,8 @@ impl<'a> Subject<'a> {
             call,
             wants_details: false,
             paths: &[],
+            record: OnceCell::new(),
+            story: OnceCell::new(),
         }
     }
 
@@ -62,6 +69,48 @@ impl<'a> Subject<'a> {
     pub(crate) fn events(&self) -> Vec<Event> {
         let bytes = self.stored.as_ref().and_then(|run| run.history().ok()).unwrap_or_default();
         history::read(&bytes).into_iter().flatten().map_while(Result::ok).collect()
+    }
+
+    /// What stories need of its history; `None` if no violation can have one, or the run isn't stored.
+    pub(crate) fn record(&self) -> Option<&Record> {
+        let read = || {
+            let stored = self.stored.as_ref().filter(|_| self.broken.iter().any(story::is_told))?;
+            let bytes = stored.history().ok()?;
+            let events = history::read(&bytes).ok()?.map_while(Result::ok);
+            let named = self.broken.iter().flat_map(|one| one.ids.iter().copied()).collect();
+            let mut record = Record::of(self.plan, events, &named);
+            record.acquit(&self.needless(stored));
+            Some(record)
+        };
+        self.record.get_or_init(read).as_ref()
+    }
+
+    /// The faults without which the run fails all the same, if `explain` has found that another is needed.
+    fn needless(&self, stored: &StoredRun) -> Vec<usize> {
+        let explanation = stored.explanation().ok().flatten();
+        let first = self.broken.iter().find(|one| story::is_told(one));
+        let explanation = explanation.filter(|it| first.is_some_and(|first| first.invariant == it.invariant));
+        let mut tried = explanation.map(|it| it.faults).unwrap_or_default();
+        let has_cause = tried.iter().any(|one| one.passes);
+        tried.retain(|one| has_cause && !(one.passes || one.otherwise || one.untried));
+        let faults = self.plan.faults.iter().enumerate();
+        faults
+            .filter(|(_, fault)| tried.iter().any(|one| one.name == fault.name))
+            .map(|(index, _)| index)
+            .collect()
+    }
+
+    /// Its story. An expected violation has it only if no other is unexpected.
+    pub(crate) fn story(&self) -> Option<&Story> {
+        let is_unexpected =
+            |one: &Broken| self.summary.judgements.get(&one.invariant) == Some(&Judgement::Unexpected);
+        let matters = |one: &&Broken| is_unexpected(one) || !self.broken.iter().any(is_unexpected);
+        self.story.get_or_init(|| Story::first(self.record()?, self.broken.iter().filter(matters))).as_ref()
+    }
+
+    /// Whether its story names what set the failure off.
+    pub(crate) fn is_explained(&self) -> bool {
+        self.story().is_some_and(Story::has_cause)
     }
 
     /// A node's name, or `world`.

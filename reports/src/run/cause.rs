@@ -39,7 +39,7 @@ pub(super) fn poisoned(run: &Subject<'_>) -> Analysis {
 pub(super) fn power(run: &Subject<'_>) -> Analysis {
     // Programs fail for reasons of their own, so a fault is their cause only with evidence.
     let first = run.happened.first_shared(run.plan, |inject| matches!(inject, Inject::PowerLoss(_)));
-    let lead = first.filter(|_| !run.plan.is_programs());
+    let lead = first.filter(|_| !run.plan.is_programs() && !run.is_explained());
     Analysis { lead, ..Analysis::new("shared-power-loss", Topic::Events, "A shared power loss") }
 }
 

@@ -39,6 +39,7 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
         let text = format!("{} at {}{}: {}", run.node(one.node), readable(one.at_ns), again(one), one.line);
         found.short_line("rare log", text, 2);
     }
+    frequent.retain(|_| !run.is_explained());
     frequent.retain(|line| rare.iter().all(|one| one.pattern != line.pattern));
     for line in frequent.iter().take(LINES_MOST.saturating_sub(rare.len()).max(1)) {
         found.short_line("new log", format!("{}, {} times: {}", line.role, line.count, line.line.trim()), 2);

@@ -1,11 +1,11 @@
-//! Summarizes a run on one screen: verdict, violations, faults, and P^N compared with the measured value.
+//! Summarizes a run: verdict, story, violations, faults, and P^N compared with the measured value.
 
-use crate::run::analysis::{Analysis, Line, Subject, Topic, VIOLATIONS_MOST};
+use crate::run::analysis::{Analysis, Subject, Topic, VIOLATIONS_MOST};
 use crate::run::happened::Happened;
 use crate::run::measures::Figures;
 use crate::run::sharing::Sharing;
 use crate::run::words::brief;
-use crate::run::{damage, exits, failures, likely};
+use crate::run::{damage, exits, failures, likely, told};
 use invariants::tolerances::UNANSWERED_NS;
 use invariants::{Verdict, messages, processes};
 use render::figures::rough;
@@ -97,29 +97,87 @@ impl RunVerdict {
     }
 }
 
-/// The labels of the analyses' lines that follow the violations at once: who lost what, and the likely cause.
-const AT_A_GLANCE: [&str; 2] = ["lost", "cause"];
+/// The labels of the analyses' lines that follow the violations at once: the contradiction, who lost what, and the likely cause.
+const AT_A_GLANCE: [&str; 3] = [told::EVIDENCE, "lost", "cause"];
+/// Maximum number of lines between the verdict of a failure and its next command. With those two, the comparison of a replay and
+/// the pace, a screen has 15.
+const SCREEN_LINES: usize = 11;
 
-/// The lines below the verdict. The first say what broke, for whom, why, and what to do `next`. What doesn't fit is shown by `-v`,
-/// on the page and in JSON.
+/// A label's lines, which are shown whole or not at all.
+type Entry = Vec<String>;
+
+/// The entries of the analyses' summaries that are wanted, by their topic and label.
+fn entries(analyses: &[Analysis], is_wanted: impl Fn(Topic, &str) -> bool) -> Vec<Entry> {
+    let all = analyses.iter().flat_map(|one| {
+        let entries = one.summary.chunk_by(|_, next| next.label.is_empty());
+        entries.filter(|lines| is_wanted(one.topic, lines[0].label))
+    });
+    all.map(|lines| lines.iter().flat_map(|line| wrapped(line.label, &line.text, line.rows_most)).collect())
+        .collect()
+}
+
+fn labelled(analyses: &[Analysis], labels: &[&str]) -> Vec<Entry> {
+    labels.iter().flat_map(|wanted| entries(analyses, |_, label| label == *wanted)).collect()
+}
+
+fn about(analyses: &[Analysis], wanted: Topic) -> Vec<Entry> {
+    entries(analyses, |topic, label| topic == wanted && label != told::ID && !AT_A_GLANCE.contains(&label))
+}
+
+/// A command stays on one line, so that it can be copied.
+pub(crate) fn next_line(command: &str) -> String {
+    format!("{}{command}", line("next", ""))
+}
+
+/// The first screen of a failure: its story, its first violation, and as much further evidence as fits.
+pub(crate) fn screen(
+    report: &RunReport,
+    (run, analyses): (&Subject<'_>, &[Analysis]),
+    sharing: &[Sharing],
+) -> Vec<String> {
+    let mut violations = broken(report, run.happened, &run.broken);
+    let others = violations.split_off(violations.len().min(1));
+    let story = labelled(analyses, &[told::ID]);
+    let rows_most = SCREEN_LINES.saturating_sub(story.iter().map(Vec::len).sum()).max(1);
+    violations.iter_mut().for_each(|first| first.truncate(rows_most));
+    let needed = [story, violations].concat();
+    // The hops are the story of one of the team's own messages.
+    let (hops, harm): (Vec<Entry>, Vec<Entry>) =
+        about(analyses, Topic::Harm).into_iter().partition(|entry| entry[0].starts_with(&line("hops", "")));
+    let mut room = SCREEN_LINES.saturating_sub(needed.iter().chain(&hops).map(Vec::len).sum());
+    let mut fitting = |entries: Vec<Entry>| {
+        let fits = |entry: &Entry| room.checked_sub(entry.len()).inspect(|left| room = *left).is_some();
+        Vec::from_iter(entries.into_iter().filter(fits))
+    };
+    // They get their room in this order.
+    let glance = fitting(labelled(analyses, &AT_A_GLANCE));
+    let harm = fitting(harm);
+    let shared = fitting(vec![promised(sharing)]);
+    let others = fitting(others);
+    let events = fitting(about(analyses, Topic::Events));
+    let clues = fitting(about(analyses, Topic::Cause));
+    let faults = fitting(if run.is_explained() { Vec::new() } else { vec![faults(run)] });
+    let outage = report.outage.filter(|_| run.story().is_none());
+    let outage = fitting(Vec::from_iter(outage.map(|outage| vec![line("outage", &outage.to_string())])));
+    [needed, others, glance, hops, harm, faults, events, clues, shared, outage].concat().concat()
+}
+
+/// All lines below the verdict. The first say what happened, what broke, and why.
 pub(crate) fn lines(
     report: &RunReport,
     (run, analyses): (&Subject<'_>, &[Analysis]),
     sharing: &[Sharing],
     figures: Option<&Figures>,
-    (stack, next): (&dyn Stack, Option<&str>),
+    stack: &dyn Stack,
 ) -> Vec<String> {
     let happened = run.happened;
-    let told = |is_wanted: &dyn Fn(&Analysis, &Line) -> bool| {
-        let all = analyses.iter().flat_map(|one| one.summary.iter().map(move |line| (one, line)));
-        let wanted = all.filter(|(one, line)| is_wanted(one, line));
-        Vec::from_iter(wanted.flat_map(|(_, line)| wrapped(line.label, &line.text, line.rows_most)))
-    };
-    let about = |topic: Topic| told(&|one, line| one.topic == topic && !AT_A_GLANCE.contains(&line.label));
-    let mut lines = broken(report, happened, &run.broken);
-    lines.extend(AT_A_GLANCE.into_iter().flat_map(|label| told(&|_, line| line.label == label)));
-    // A command stays on one line, so that it can be copied.
-    lines.extend(next.map(|command| format!("{}{command}", line("next", ""))));
+    let about = |topic: Topic| about(analyses, topic).concat();
+    let first = [
+        labelled(analyses, &[told::ID]),
+        broken(report, happened, &run.broken),
+        labelled(analyses, &AT_A_GLANCE),
+    ];
+    let mut lines = first.concat().concat();
     lines.extend(about(Topic::Harm));
     lines.extend(faults(run));
     lines.extend(about(Topic::Events));
@@ -253,7 +311,7 @@ fn wrapped(label: &str, text: &str, most: usize) -> Vec<String> {
 }
 
 /// The failures behind the `ranked` violations.
-fn broken(report: &RunReport, happened: &Happened, ranked: &[Broken]) -> Vec<String> {
+fn broken(report: &RunReport, happened: &Happened, ranked: &[Broken]) -> Vec<Entry> {
     let is = |law: &str, judgement| {
         report.laws.iter().any(|one| one.law.name == law && one.judgement == judgement)
     };
@@ -268,9 +326,9 @@ fn broken(report: &RunReport, happened: &Happened, ranked: &[Broken]) -> Vec<Str
             name if name == invariants::isolation::LAW.name || name == messages::LAW.name => CYCLE_LINES_MOST,
             _ => TEXT_LINES_MOST,
         };
-        lines.extend(wrapped(law, &format!("{expected}{}", brief(&failure.root.message)), most));
-
-        lines.extend(failure.echo().iter().flat_map(|text| wrapped("", text, TEXT_LINES_MOST)));
+        let mut entry = wrapped(law, &format!("{expected}{}", brief(&failure.root.message)), most);
+        entry.extend(failure.echo().iter().flat_map(|text| wrapped("", text, TEXT_LINES_MOST)));
+        lines.push(entry);
     }
     let (shown, hidden) = failures.split_at(failures.len().min(VIOLATIONS_MOST));
     let mut more: Vec<&str> = Vec::new();
@@ -279,9 +337,9 @@ fn broken(report: &RunReport, happened: &Happened, ranked: &[Broken]) -> Vec<Str
         more.extend((!is_named).then_some(law));
     }
     if !more.is_empty() {
-        lines.push(line("and", &format!("also broken: {}", listed(&more))));
+        lines.push(vec![line("and", &format!("also broken: {}", listed(&more)))]);
     } else if !hidden.is_empty() {
-        lines.push(line("and", &format!("{} more, with -v", hidden.len())));
+        lines.push(vec![line("and", &format!("{} more, with -v", hidden.len()))]);
     }
     lines
 }

@@ -23,6 +23,9 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     let names =
         Vec::from_iter(damage.faults.iter().filter_map(|index| Some(&run.plan.faults.get(*index)?.name)));
     found.field("damage", json!({"from-ns": damage.from_ns, "to-ns": damage.to_ns, "faults": names}));
+    if run.is_explained() {
+        return found;
+    }
     let [from, to] = [damage.from_ns, damage.to_ns].map(readable);
     let when = if from == to { format!("shows at {to}") } else { format!("done between {from} and {to}") };
     let faults = any_fault(&Vec::from_iter(names.iter().map(|name| format!("`{name}`"))));

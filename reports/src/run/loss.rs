@@ -120,7 +120,7 @@ pub(crate) struct Trail<'a> {
     /// In order. A replica that says the same again appears once. Empty if the broker has no log that clients read.
     pub(crate) sightings: Vec<Sighting>,
     /// When it was last known to be there.
-    seen_ns: u64,
+    pub(crate) seen_ns: u64,
 }
 
 impl<'a> Trail<'a> {
@@ -184,39 +184,9 @@ impl<'a> Trail<'a> {
         self.sightings.iter().find(|one| matches!(one.said, Said::Replaced(_))).map(|one| one.at_ns)
     }
 
-    /// The replicas that said what `is_wanted`, if any.
-    fn replicas(&self, is_wanted: fn(Said) -> bool) -> Option<String> {
-        let wanted = self.sightings.iter().filter(|one| is_wanted(one.said)).map(|one| one.replica.as_str());
-        let names = Vec::from_iter(std::collections::BTreeSet::from_iter(wanted));
-        let (last, others) = names.split_last()?;
-        Some(if others.is_empty() { (*last).to_owned() } else { format!("{} and {last}", others.join(", ")) })
-    }
-
-    /// Who confirmed it, which replicas had it, and when it vanished.
-    pub(crate) fn sentence(&self) -> String {
-        let Confirmed { id, queue, at_ns, missed_ns, is_on_a_replica, .. } = self.message;
-        let mut text = format!("message {id} of `{queue}` was confirmed");
-        text.extend(
-            self.replicas(|said| matches!(said, Said::Confirms(_))).map(|name| format!(" by {name}")),
-        );
-        text += &format!(" at {}", readable(*at_ns));
-        text.extend(self.position().map(|position| format!(", at position {position}")));
-        text.extend(
-            self.replicas(|said| matches!(said, Said::Has(_)))
-                .map(|names| format!(", and read from {names}")),
-        );
-        let [lacking, keeping] =
-            [self.replicas(|said| said == Said::Lacks), self.replicas(|said| said == Said::Keeps)];
-        if let (None, Some(names)) = (&lacking, &keeping) {
-            return format!("{text}. No consumer has handled it, though in the end it is still on {names}");
-        }
-        let gone_ns = self.replaced_ns().filter(|gone_ns| *gone_ns >= self.seen_ns).or(*missed_ns);
-        // A replica that lacks it may never have had it.
-        if let Some(gone_ns) = gone_ns.filter(|_| !is_on_a_replica) {
-            text += &format!(". It vanished between {} and {}", readable(self.seen_ns), readable(gone_ns));
-        }
-        text.extend(lacking.map(|names| format!(". In the end it is missing on {names}")));
-        text.extend(keeping.map(|names| format!(", and still on {names}")));
-        text
+    /// The replicas that `said` so.
+    pub(crate) fn replicas(&self, said: Said) -> Vec<String> {
+        let wanted = self.sightings.iter().filter(|one| one.said == said).map(|one| one.replica.clone());
+        Vec::from_iter(std::collections::BTreeSet::from_iter(wanted))
     }
 }

@@ -14,7 +14,7 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     let mut found = Analysis::new("possible-cause", Topic::Cause, "Possible cause");
     let has_lead = |all: &[fn(&Subject<'_>) -> Analysis]| all.iter().any(|one| one(run).lead.is_some());
     let Some(broken) = run.broken.first().filter(|_| !run.happened.has_own_faults) else { return found };
-    if likely::first(run).is_some() || has_lead(&[flake::analysis, twin::analysis]) {
+    if run.is_explained() || likely::first(run).is_some() || has_lead(&[flake::analysis, twin::analysis]) {
         return found;
     }
     let all = suspects(run, broken);

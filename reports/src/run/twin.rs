@@ -1,9 +1,11 @@
 //! What a failing run has and its passing twins lack, if `shrink` or a sweep has compared them.
 
 use super::analysis::{Analysis, Block, Column, Row, Subject, Topic};
+use super::story::Story;
 use super::words::{moment, one_line};
 use scenarios::twin::{Call, Comparison, Function, Logged};
 use sim::duration_text::readable;
+use sim::plan::Plan;
 use sim::text::counted;
 
 /// Number of functions and of log lines that are shown at once, and of the lines of one function.
@@ -13,11 +15,25 @@ const LETTERS_MOST: usize = 200;
 
 pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     let mut found = Analysis::new("twin", Topic::Cause, "The decisive step");
-    let Some(comparison) = run.stored.as_ref().and_then(|run| run.comparison().ok()?) else { return found };
+    let Some(mut comparison) = run.stored.as_ref().and_then(|run| run.comparison().ok()?) else {
+        return found;
+    };
+    if let Some(story) = run.story().filter(|_| comparison.of_shrunk.is_none()) {
+        follow(&mut comparison, story, run.plan);
+    }
     found.lead = lead(&comparison);
     found.details = details(&comparison, true);
     found.field("twin", &comparison);
     found
+}
+
+/// If a server takes over in the `story`, puts first what that executes and logs as it does.
+pub(crate) fn follow(comparison: &mut Comparison, story: &Story, plan: &Plan) {
+    let Some((node, times_ns)) = story.takeover() else { return };
+    let heir = plan.nodes.get(node.0 as usize).map(|node| &node.name);
+    let is_elsewhere = |node: &String, at_ns: &u64| Some(node) != heir || !times_ns.contains(at_ns);
+    comparison.functions.sort_by_key(|one| is_elsewhere(&one.node, &one.at_ns));
+    comparison.logged.sort_by_key(|one| is_elsewhere(&one.node, &one.at_ns));
 }
 
 /// The decisive step and the first suspect.

@@ -71,7 +71,7 @@ fn commands(printed: &str, after: &str) -> Vec<String> {
 #[ignore = "slow: it makes many runs"]
 fn a_run_and_a_batch_are_repeated_on_another_machine() {
     let project = Project::new();
-    let run = project.hogwash("run scenarios/feed.toml --variant unsafe --seed 1");
+    let run = project.hogwash("run scenarios/feed.toml --variant unsafe --seed 1 -v");
     let batch = project.hogwash("fuzz scenarios --set queue.durability=memory --seeds 4");
     let merged = {
         // What a prune, another version or a full disk leaves.

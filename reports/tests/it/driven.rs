@@ -201,7 +201,13 @@ fn each_wrong_operation_of_an_adapter_breaks_its_law() {
         ("lock unlock", "lock", "mutex"),
         ("transact", "transact", "isolation"),
     ] {
-        assert_says(&adapted(offers, bug, &["run"]), 1, &[&format!("seed 0 {law} ")]);
+        let said = adapted(offers, bug, &["run"]);
+        assert_says(&said, 1, &[&format!(" {law} ")]);
+        assert!(
+            ["story", law].iter().any(|first| said.1.contains(&format!("seed 0 {first} "))),
+            "{}",
+            said.1
+        );
     }
 }
 
@@ -376,7 +382,11 @@ fn one_driver_runs_after_the_faults_if_its_container_was_down_until_then() {
     let compose = std::fs::read_to_string(folder.path().join("compose.yaml")).unwrap();
     let server = compose.replace("workload: {", "workload: { x-hogwash: { kind: server, exempt: kill },");
     std::fs::write(folder.path().join("compose.yaml"), server).unwrap();
-    assert_says(&hogwash(folder.path(), &[], &["run", "compose.yaml"]), 1, &["main: anytime_a, finally_b"]);
+    assert_says(
+        &hogwash(folder.path(), &[], &["run", "compose.yaml", "-v"]),
+        1,
+        &["main: anytime_a, finally_b"],
+    );
 }
 
 #[test]

@@ -249,3 +249,22 @@ fn a_law_that_is_named_and_not_exercised_fails_a_strict_run_unless_anything_is_r
         workdir.says(&["run", "feed.toml"], 0);
     }
 }
+
+#[test]
+fn an_explanation_shows_its_progress_and_ends_at_its_time_limit() {
+    let workdir = Workdir::new();
+    workdir.says(&["run", scenario().to_str().unwrap(), "--variant", "unsafe", "--seed", "1"], 1);
+    let explain = |limit| {
+        let output = workdir.hogwash(&["explain", "latest", "--jobs", "1", "--time-limit", limit]);
+        assert_eq!(output.status.code(), Some(0));
+        [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap())
+    };
+    let [text, notes] = explain("0s");
+    assert!(
+        notes.contains("time was up, with 1 fault untried") && !text.contains("without it"),
+        "{text}{notes}"
+    );
+    let [text, notes] = explain("none");
+    assert!(notes.contains("trying the run without each fault; 0 runs so far"), "{notes}");
+    assert!(text.contains("without it") && !notes.contains("time was up"), "{text}{notes}");
+}

@@ -236,7 +236,7 @@ fn the_fault_that_lost_a_write_is_named_and_tried_first() {
     let faults = [pause(3, 1), pause(8, 1), fault(13, 1, "crash = { role = 'db' }"), pause(18, 1)].concat();
     let folder = Folder::new(&(CLUSTER.replace("count = 3", "").replace("'8s'", "'22s'") + &faults), STORE);
     assert_eq!(folder.json("run x.toml", 1).pop().unwrap()["damage"]["faults"].as_array().unwrap().len(), 1);
-    let text = folder.expect("replay latest", 1, &["  damage    done between"]);
+    let text = folder.expect("replay latest -v", 1, &["At 13s, db-1 is killed."]);
     assert!(text.lines().find(|line| line.starts_with("  fault ")).unwrap().contains("is killed"), "{text}");
     let folder = Folder::watchdog("22s", &[pause(2, 1), pause(6, 1), pause(10, 4), pause(18, 1)].concat());
     let shrink = format!("shrink x.toml --jobs 1 --no-explain --message-format json {}", crate::NO_LIMIT);

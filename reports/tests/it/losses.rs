@@ -1,4 +1,4 @@
-//! How a loss is explained: its count, its trail, its likely cause, rare log lines and the exits of servers.
+//! How a loss is explained: its story, its count, its likely cause, rare log lines and the exits of servers.
 #![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
 #![expect(clippy::disallowed_methods, reason = "tests write files of the machine")]
 
@@ -76,15 +76,11 @@ fn lost_messages_are_counted_and_followed_with_the_programs_of_the_plan() {
     let title = format!("✗ {lost} of {confirmed} confirmed messages were lost");
     has(
         &page,
-        &[
-            &title,
-            &format!("<dt>lost messages</dt><dd>{lost}</dd>"),
-            "It vanished between",
-            "publish hogwash 0",
-        ],
+        &[&title, &format!("<dt>lost messages</dt><dd>{lost}</dd>"), "is killed.", "publish hogwash 0"],
     );
     assert!(!page.contains("found to be lost") && !page.contains("unknown protocol"));
-    assert!(page.find("id=\"overview\"") < page.find("class=\"lead\""), "the picture comes first");
+    let parts = ["id=\"story", "id=\"overview", "class=\"violations"].map(|part| page.find(part));
+    assert!(parts[0].is_some() && parts.is_sorted(), "the story comes first, and then the picture");
     has(
         &folder.says("report latest --format ledger"),
         &[&format!("{confirmed} confirmed messages: {lost} lost")],
@@ -108,7 +104,7 @@ fn every_exit_is_named_and_rare_lines_come_before_frequent_ones() {
     let scenario = "duration = '8s'\ndrain = '1s'\nnodes.db = { count = 2, run = 'sh server', files = 'server' }
         fault = [{ at = '1s', for = '100ms', inject.disk-error = { role = 'db', probability = 1 } }, { at = '2s', for = '100ms', inject.crash = { role = 'db' } }]";
     let folder = Folder::new(scenario, BROKEN);
-    let text = folder.says("run x.toml --costs none");
+    let text = folder.says("run x.toml --costs none -v");
     has(
         &text,
         &[
@@ -204,7 +200,10 @@ fn the_next_command_for_a_compose_file_shrinks_its_seed() {
 fn the_cause_of_a_built_in_scenario_stands_once_on_its_page() {
     let folder = Folder::new("", "");
     let text = folder.says("run config/cloudflare-bots-2025 --variant files-are-no-code");
-    has(&text, &["  cause     possibly the config push (version 2 reaches 4 balancer nodes"]);
+    has(
+        &text,
+        &["the config push of version 2 reaches balancer-", "aborts, and so do 3 others", "requests fail"],
+    );
     assert_eq!(folder.page().matches("version 2 reaches 4 balancer nodes").count(), 1);
 }
 
@@ -226,15 +225,12 @@ fn a_power_loss_is_blamed_for_the_writes_that_it_took() {
         ["junit", "json", "issue"].map(|format| folder.says(&format!("report latest --format {format}"))),
     );
     for output in outputs.into_iter().chain([folder.json().to_string()]) {
-        has(&output, &["Likely cause", "since a write was there at", "Unsynced data", "appendonly.aof"]);
+        has(
+            &output,
+            &["At 2s, redis-1 loses power.", "redis-1 confirms write", "Unsynced data", "appendonly.aof"],
+        );
     }
-    has(
-        &text,
-        &[
-            "Likely cause: the fault `power-loss-1` (redis-1 loses power at 2s), since a write was there at",
-            "appendonly",
-        ],
-    );
+    has(&text, &["At 2s, redis-1 loses power.", "appendonly"]);
 }
 
 /// A model-made client's facts: message 0.2 is confirmed and read, and after a crash its position has another.
@@ -258,12 +254,12 @@ fn a_message_that_all_replicas_keep_has_not_vanished() {
     let scenario = "duration = '2s'\ndrain = '1s'\nnodes.db = { run = 'sleep 1000' }
         nodes.user = { run = 'sh server', files = 'server', once = true }";
     let text = Folder::new(scenario, &format!("{functions}{facts}")).says("run x.toml --costs none");
-    has(&text, &["No consumer has handled it, though in the end it is still on db-1"]);
-    assert!(!text.contains("vanished"), "{text}");
+    has(&text, &["No consumer handles the message, though it is still on db-1"]);
+    assert!(!text.contains("no replica has the message"), "{text}");
 }
 
 #[test]
-fn the_violation_and_the_trail_name_one_message_and_the_fault_that_follows_it_directly() {
+fn the_violation_and_the_story_name_one_message_and_the_fault_that_follows_it_directly() {
     needs_programs!();
     // The log `returns` loses its message first, and `orders` is judged first. Both stay idle through a second fault.
     let (functions, _) = REPLACED.split_once("send 0.1").unwrap();
@@ -278,8 +274,9 @@ fn the_violation_and_the_trail_name_one_message_and_the_fault_that_follows_it_di
             { at = '4s', for = '100ms', inject.crash = { role = 'db' } }]";
     let folder = Folder::new(scenario, &facts);
     let text = folder.says("run x.toml --costs none");
-    has(&text, &["delivery  message 0.2 of", "trail     message 0.2 of", "most likely the fault `crash-1` "]);
-    has(&folder.page(), &["A lost message: </strong>message 0.2 of"]);
+    has(&text, &["delivery  message 0.2 of", "db-1 confirms message 0.2 of", "At 1.5s, db-1 is killed."]);
+    assert!(!text.contains("At 4s"), "{text}");
+    has(&folder.page(), &["db-1 confirms message 0.2 of"]);
 }
 
 #[test]
@@ -295,33 +292,22 @@ fn a_power_loss_has_an_effect_on_a_node_that_is_down() {
 #[test]
 fn a_lost_message_is_followed_through_its_replicas() {
     needs_programs!();
-    for (last, words) in [
-        (
-            "0.3",
-            [
-                "1 of 3 confirmed messages, confirmed at 1",
-                "It vanished between 1.5",
-                "missing on db-1 and db-2",
-            ],
-        ),
-        (
-            "0.2",
-            [
-                "2 of 3 confirmed messages on a replica",
-                "missing on db-2, and still on db-1",
-                "read from db-2",
-            ],
-        ),
+    for (last, end) in [
+        ("0.3", "no replica has the message: 1 of 3 confirmed messages is lost."),
+        ("0.2", "missing on db-2, and still on db-1: 2 of 3 confirmed messages are lost on a replica."),
     ] {
         let scenario = "duration = '6s'\ndrain = '5s'\nnodes.db = { count = 2, run = 'sleep 1000' }
             nodes.user = { run = 'sh server', files = 'server', once = true }
             fault = [{ at = '2s', for = '1s', inject.crash = { role = 'db' } }]";
         let folder = Folder::new(scenario, &format!("FIRST='[[0, \"0.1\"], [1, \"{last}\"]]'{REPLACED}"));
         let text = folder.says("run x.toml --costs none");
-        has(&text, &words);
         has(
             &text,
-            &["message 0.2 of `orders` was confirmed by db-1 at 1", "at position 1, and read from db-2"],
+            &[
+                "db-1 confirms message 0.2 of `orders`.",
+                "db-2 has message 0.3 in its place, at position 1.",
+                end,
+            ],
         );
         let steps = [
             "db-1 confirms message 0.2",
@@ -329,7 +315,7 @@ fn a_lost_message_is_followed_through_its_replicas() {
             "db-2 lacks message 0.2",
         ];
         has(&folder.page(), &steps);
-        assert_eq!(text.contains("most likely the fault `crash-1`"), last == "0.3", "{text}");
+        has(&text, &["At 2s, db-1 and db-2 are killed."]);
     }
 }
 
@@ -351,12 +337,12 @@ fn the_first_lines_and_the_headline_tell_one_story_with_one_time_for_the_fault()
     let lines = Vec::from_iter(text.lines().skip(1).map(|line| line.trim().split_once(' ').unwrap()));
     let mut labels = Vec::from_iter(lines.iter().map(|(label, _)| *label));
     labels.dedup();
-    assert_eq!(labels[..4], ["store", "cause", "next", "fault"], "{text}");
+    assert_eq!(labels, ["story", "store", "unsynced", "next"], "{text}");
     let after = |text: &str, start: &str, end: char| {
         let rest = text.split_once(start).unwrap_or_else(|| panic!("no `{start}` in:\n{text}")).1;
         rest.split(end).next().unwrap().to_owned()
     };
-    let time = after(&text, "the fault `outage` (cache-1 loses power at ", ')');
+    let time = text.split_once(", cache-1 loses power.").unwrap().0.rsplit(' ').next().unwrap().to_owned();
     has(&text, &[" shrink latest\n"]);
 
     let page = folder.page();
@@ -366,8 +352,88 @@ fn the_first_lines_and_the_headline_tell_one_story_with_one_time_for_the_fault()
     let (shown, folded) = page.split_once("class=\"violations\"").unwrap().1.split_once("<details>").unwrap();
     assert!(shown.matches("<li>").count() == 1 && folded.starts_with("<summary>1 more violation<"));
     let fault = format!("cache-1 loses power from {time} to ");
-    for text in [text, page, folder.says("fuzz x.toml --seeds 1 --jobs 1")] {
+    for text in [folder.says("replay latest -v"), page, folder.says("fuzz x.toml --seeds 1 --jobs 1")] {
         has(&text, &[&fault]);
         assert!(!text.contains("is recorded, between"), "{text}");
     }
+}
+
+/// Three primaries with a replica each. The first is cut off for longer than its peers wait, and a later crash harms nobody.
+const SHARDS: &str = r#"duration = '18s'
+drain = '30s'
+workload = { client = 'redis', target = 'db', rate = '40/s' }
+fault = [{ at = '6s', for = '8s', inject.cut = { from = 'node=db-1', to = 'role=db' } },
+    { at = '16s', for = '1s', inject.crash = { nodes = ['db-6'] } }]
+nodes.init = { run = 'sh server', files = 'server', once = true, after = 'db' }
+[nodes.db]
+count = 6
+ready = 6379
+run = 'redis-server --cluster-enabled yes --cluster-node-timeout 3000 --appendonly yes --protected-mode no --repl-diskless-sync-delay 0'"#;
+
+/// A folder in which that cluster has lost writes, and what `run` has printed.
+fn failover() -> Option<(Folder, String)> {
+    if Command::new("redis-server").arg("--version").output().is_err() {
+        skip(format_args!("there is no redis-server"));
+        return None;
+    }
+    let members = "$(for n in 1 2 3 4 5 6; do getent hosts db-$n | sed 's/ .*/:6379/'; done)";
+    let folder = Folder::new(
+        SHARDS,
+        &format!("sleep 1; redis-cli --cluster create {members} --cluster-replicas 1 --cluster-yes"),
+    );
+    let output = folder.hogwash("run x.toml --costs none --quiet").output().unwrap();
+    Some((folder, String::from_utf8(output.stdout).unwrap()))
+}
+
+#[test]
+fn a_failover_that_loses_writes_is_told_on_one_screen_and_drawn_with_its_sides() {
+    needs_programs!();
+    let Some((folder, text)) = failover() else { return };
+    let story = [
+        "  story     At 6s, db-1 is cut off from db-2, db-3 and 3 others.",
+        "db-1, while it is cut off, confirms write",
+        "db-5 has taken over from db-1.",
+        "At 14s, db-1 is back, but",
+        "  next      ",
+    ];
+    has(&text, &story);
+    assert!(story.map(|part| text.find(part)).is_sorted() && text.lines().count() <= 13, "{text}");
+    assert!(!text.contains("db-6") && text.matches(" shrink ").count() == 1, "{text}");
+    has(&folder.says("replay latest -v"), &["db-6 is killed", "  held      ", "Reproduce with:"]);
+    assert_eq!(folder.json()["story"]["faults"], json!(["cut-1"]));
+    let page = folder.page();
+    let row = |node: &str| {
+        page.split_once(&format!("<span>{node}</span>")).unwrap().1.split("track").next().unwrap()
+    };
+    has(row("db-1"), &["class=\"apart", "class=\"gone", "confirms write"]);
+    has(row("db-5"), &["class=\"across", "takes over"]);
+    assert!(
+        !row("db-2").contains("class=\"gone"),
+        "a server that has only redirected a write hasn't lost it"
+    );
+}
+
+#[test]
+#[ignore = "slow: it shrinks a cluster's run"]
+fn the_suspects_of_a_failover_follow_its_story() {
+    needs_programs!();
+    let Some((folder, _)) = failover() else { return };
+    let text = folder.says(&format!("shrink latest --jobs 1 {}", crate::NO_LIMIT));
+    let (story, suspects) = text.split_once("suspects: code").expect(&text);
+    assert!(story.starts_with("At ") && story.contains("db-5 has taken over"), "{text}");
+    assert!(suspects.lines().skip(1).take(3).all(|line| line.contains(" db-5 ")), "{text}");
+}
+
+#[test]
+#[ignore = "slow: it repeats a cluster's run"]
+fn an_export_has_the_partition_of_its_story_or_calls_it_simulated() {
+    needs_programs!();
+    let Some((folder, _)) = failover() else { return };
+    let exported = |words: &str| -> Value {
+        serde_json::from_str(&folder.says(&format!("export latest {words} --message-format json"))).unwrap()
+    };
+    let whole = exported("whole");
+    assert_eq!([&whole["left-out"], &whole["simulated"]], [&json!([]); 2], "{whole}");
+    // The crash is still to come then, but it has taken nothing.
+    has(&exported("late --from 15s")["simulated"].to_string(), &["db-1 is cut off"]);
 }

@@ -79,7 +79,7 @@ fn a_stuck_message_is_shown_by_its_id_and_replays() {
         "Likely cause: the fault `crash-",
     ];
     pipeline.says(FUZZ, 1, &words);
-    pipeline.says("replay latest", 1, &["of orders is stuck", "after a hop of that message"]);
+    pipeline.says("replay latest -v", 1, &["of orders is stuck", "after a hop of that message"]);
     // The consumer logs each order with its token.
     let log = pipeline.says("events latest --kind note", 0, &["stored", "{secret:message-"]);
     assert!(!log.contains("'token': 'tok"), "{log}");

@@ -100,7 +100,8 @@ fn ended(command: &mut Command) -> (i32, String) {
 fn a_seed_draws_inside_commands_variables_and_files() {
     needs_programs!();
     let folder = Folder::new(SCENARIO);
-    let texts = [1, 2, 3, 4].map(|seed| folder.hogwash(&format!("run x.toml --seed {seed} --costs none")).1);
+    let texts =
+        [1, 2, 3, 4].map(|seed| folder.hogwash(&format!("run x.toml --seed {seed} --costs none -v")).1);
     let limited = texts.iter().filter(|text| text.contains("draw:limit=5")).count();
     assert!(
         (1..4).contains(&limited) && texts.iter().any(|text| text.contains("draw:operations=")),

@@ -28,7 +28,7 @@ fn each_run_says_what_it_has_shown() {
     for name in names {
         let text = std::fs::read_to_string(Path::new(FILES).join(&name)).unwrap();
         let expected: Vec<&str> = text.lines().map_while(|line| line.strip_prefix("# ")).collect();
-        let (code, printed) = hogwash(store.path(), &["run", &name]);
+        let (code, printed) = hogwash(store.path(), &["run", &name, "-v"]);
         assert_eq!(format!("exit code {code}"), expected[0], "{printed}");
         assert!(printed.starts_with(expected[1]), "{printed}");
         assert!(expected[2..].iter().all(|part| printed.contains(part)), "{printed}");

@@ -2,7 +2,8 @@
 //!
 //! A suspect is a function with lines that first ran after the decisive step, and that the nearest twin never runs. Unless
 //! that twin has the delayed fault, another twin must lack them too, and the step may only reveal older damage. So every second
-//! suspect then has lines that ran before it, and that the twin without an earlier step lacks.
+//! suspect then has lines that ran before it, and that the twin without an earlier step lacks. A line that also runs
+//! without any fault or request is housekeeping, and no suspect, and so is a function that timers run then.
 
 use super::Step;
 use super::traced::Traced;
@@ -136,9 +137,20 @@ fn ranked(
             .filter(|(from_ns, lines)| *from_ns <= hit.at_ns && !lines.contains(&line_of(hit)))
             .count()
     };
+    let routine = BTreeSet::from_iter(failing.routine.iter().map(line_of));
+    // Unless the programs bring their own load, only timers make them take new branches in such a run.
+    let is_timed = |hit: &&Hit| {
+        let has_clients = plan.workload.clients > 0 && plan.workload.rate_per_s > 0.0;
+        has_clients && twins.iter().any(|twin| (twin.from_ns..plan.duration_ns).contains(&hit.at_ns))
+    };
+    let timed = BTreeSet::from_iter(failing.routine.iter().filter(is_timed).map(|hit| &hit.frame.function));
+    let is_routine = |hit: &Hit| {
+        routine.contains(&line_of(hit))
+            || !hit.frame.function.is_empty() && timed.contains(&hit.frame.function)
+    };
     let (mut seen, mut by_function) = (BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
     for (order, hit) in failing.trace.hits.iter().filter(|hit| seen.insert(line_of(hit))).enumerate() {
-        let lacking = if is_wanted(hit) { lacking(hit) } else { 0 };
+        let lacking = if is_wanted(hit) && !is_routine(hit) { lacking(hit) } else { 0 };
         by_function.entry((&hit.frame.function, &hit.frame.file)).or_default().push((order, lacking, hit));
     }
     let suspect = |lines: Vec<(usize, usize, &Hit)>| {

@@ -3,7 +3,7 @@
 use crate::runner::{RunReport, Watching};
 use crate::sandbox::{self, Budget, Sandbox};
 use crate::shrink::Pace;
-use linux::executed::{Trace, Tracing};
+use linux::executed::{Hit, Trace, Tracing};
 use sim::history::{Event, Observer};
 use sim::plan::Plan;
 use sim::stack::Stack;
@@ -21,6 +21,8 @@ pub(super) struct Traced {
     pub(super) trace: Trace,
     /// From when a twin differs from the failing run.
     pub(super) from_ns: u64,
+    /// Of a failing run: what a run without faults and requests executes too.
+    pub(super) routine: Vec<Hit>,
 }
 
 #[derive(Clone, Default)]
@@ -111,6 +113,6 @@ impl Tracer<'_> {
         let (outcome, cut) = sandbox::within(self.budget, &stop, &|| pace.is_over(), run);
         let outcome = outcome.ok().filter(|outcome| cut.is_none() && outcome.cut_off.is_none())?;
         let events = kept.events(&outcome.coverage.learned);
-        Some((laws.report(plan, &outcome), Traced { events, trace: take(&trace), from_ns: 0 }))
+        Some((laws.report(plan, &outcome), Traced { events, trace: take(&trace), ..Traced::default() }))
     }
 }

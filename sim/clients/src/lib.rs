@@ -287,6 +287,19 @@ impl Connection {
         !matches!(self, Self::Adapter(adapter) if !adapter.takes_writes())
     }
 
+    /// Records the node that has just answered request `id`, if the asked one has sent its client there.
+    fn record_redirection(&mut self, id: Id) {
+        if let Self::Redis(connection) = self
+            && let Some(endpoint) = connection.redirected.take()
+        {
+            sim::node::record(revisions::invocation(
+                id,
+                &redis::named(endpoint),
+                "the same, after a redirection",
+            ));
+        }
+    }
+
     /// One attempt of `step`, which only an adapter can make.
     async fn step(&self, step: &adapter::Step, next_id: impl Fn() -> Id) -> Result<(), Trouble> {
         let Self::Adapter(adapter) = self else { return Err(lacks("such requests")) };

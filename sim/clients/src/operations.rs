@@ -393,6 +393,7 @@ impl Caller {
                 }
                 watched::send(&settings.store, key, id, Some(output));
                 timeout(left(), connection.set(key, value)).await.map_err(unanswered)??;
+                connection.record_redirection(id);
                 watched::confirm(&settings.store, key, id);
                 record(Fact::Written { id });
                 record(Fact::Acknowledge { id });
@@ -404,10 +405,10 @@ impl Caller {
                 let session = !settings.read_anywhere && is_one && connection.is_in_session();
                 record(Fact::Read { id, key: settings.name(key), session });
                 let expected = watched::expected(&settings.store, key);
-                let found = timeout(left(), connection.get(key, settings.read_anywhere)).await;
-                let found = found.map_err(unanswered)??;
-                let values: Vec<_> =
-                    found.iter().map(|text| value::digest(text, settings.value_bytes)).collect();
+                let get = connection.get(key, settings.read_anywhere);
+                let found = timeout(left(), get).await.map_err(unanswered)??;
+                connection.record_redirection(id);
+                let values = Vec::from_iter(found.iter().map(|it| value::digest(it, settings.value_bytes)));
                 found.iter().for_each(|text| value::record_if_foreign(text, settings.value_bytes));
                 let output = values.first().copied().unwrap_or(Digest::of(b""));
                 watched::find(settings, key, expected, values.first().copied());

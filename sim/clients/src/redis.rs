@@ -29,6 +29,8 @@ pub(super) struct Connection {
     has_others: bool,
     /// Connections to nodes to which a cluster redirected.
     others: BTreeMap<Endpoint, Wire>,
+    /// The one of them that has answered the last command.
+    pub(super) redirected: Option<Endpoint>,
 }
 
 /// Errors without an effect, which can be retried later or on another node.
@@ -57,7 +59,7 @@ impl Speak for Connection {
         let wire = connect(endpoint, &password).await?;
         let prefix = if settings.is_beside { "hogwash:" } else { "" };
         let (node, has_others) = (endpoint.node.clone(), settings.targets.len() > 1);
-        Ok(Self { wire, node, password, prefix, has_others, others: BTreeMap::new() })
+        Ok(Self { wire, node, password, prefix, has_others, others: BTreeMap::new(), redirected: None })
     }
 
     async fn get(&mut self, key: &str, is_local: bool) -> Result<Option<String>, Trouble> {
@@ -115,6 +117,7 @@ impl Connection {
     /// Sends `command` to the node that has its key.
     pub(super) async fn values(&mut self, command: &[&str]) -> Result<Values, Trouble> {
         let mut answer = ask(&mut self.wire, &[command]).await?.pop().unwrap_or(Ok(Vec::new()));
+        self.redirected = None;
         for _ in 0..REDIRECTIONS_MOST {
             let Some((endpoint, is_asking)) = answer.as_ref().err().and_then(|error| self.elsewhere(error))
             else {
@@ -128,6 +131,7 @@ impl Connection {
             };
             let asking: &[&[&str]] = if is_asking { &[&["ASKING"], command] } else { &[command] };
             answer = ask(&mut wire, asking).await?.pop().unwrap_or(Ok(Vec::new()));
+            self.redirected = answer.is_ok().then(|| endpoint.clone());
             self.others.insert(endpoint, wire);
         }
         answer.map_err(trouble)
@@ -146,6 +150,17 @@ impl Connection {
         let node = if node.is_empty() { self.node.clone() } else { node.to_owned() };
         Some((Endpoint { node, port: port.parse().ok()? }, is_asking))
     }
+}
+
+/// `endpoint` with its node's name, if a redirection has given its address.
+pub(super) fn named(endpoint: Endpoint) -> Endpoint {
+    #[cfg(not(live))]
+    if let Some(index) = endpoint.node.parse().ok().and_then(sim::net::overlay::node_at)
+        && let Some(node) = sim::control::node_names().into_iter().nth(index.0 as usize)
+    {
+        return Endpoint { node, ..endpoint };
+    }
+    endpoint
 }
 
 /// A replica is healthy once it has its primary's data.

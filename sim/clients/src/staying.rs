@@ -287,6 +287,7 @@ impl Staying {
         record(Fact::Write { id, key: key.clone(), value, over: vec![Digest::ANY] });
         watched::send(&settings.store, key, id, Some(value));
         connection.set(key, &text).await.ok()?;
+        connection.record_redirection(id);
         watched::confirm(&settings.store, key, id);
         confirm(settings, &endpoint.node, key);
         record(Fact::Written { id });
@@ -302,6 +303,7 @@ impl Staying {
             record(Fact::Read { id, key: key.clone(), session: false });
             let expected = watched::expected(&settings.store, &key);
             let found = connection.get(&key, settings.read_anywhere).await.ok()?;
+            connection.record_redirection(id);
             found.iter().for_each(|text| value::record_if_foreign(text, settings.value_bytes));
             let found = found.map(|text| value::digest(&text, settings.value_bytes));
             watched::find(settings, &key, expected, found);

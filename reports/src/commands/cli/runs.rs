@@ -335,6 +335,9 @@ pub struct ExplainArgs {
     /// Runs at once [default: the number of cores]
     #[arg(long)]
     pub jobs: Option<usize>,
+    /// Stop after this time, with what is known by then; or `none`
+    #[arg(long, value_name = "DURATION", default_value = "2min", value_parser = duration_or_none)]
+    pub time_limit: u64,
 }
 
 /// The overrides of `--set` and `--errors-for`.

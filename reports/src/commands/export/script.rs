@@ -4,12 +4,13 @@ use super::Server;
 use super::talks::{Talks, Turn};
 use crate::run::happened::Happened;
 use crate::run::past::PastRun;
+use crate::run::story;
 use invariants::logs::Severity;
 use scenarios::describe;
 use scenarios::store::Broken;
 use scenarios::twin::Comparison;
 use serde::Serialize;
-use sim::fault::{Cause, Group, Inject};
+use sim::fault::{Cause, Group, Inject, Leaders};
 use sim::history::{Down, Event, Fact, NodeIndex};
 use std::collections::BTreeMap;
 
@@ -100,21 +101,43 @@ fn changes_files(inject: &Inject) -> bool {
         )
 }
 
-/// The faults that have begun in `run`, each with its start, its end and its nodes.
-fn faults(run: &PastRun) -> Vec<(&sim::fault::Fault, [u64; 2], Vec<NodeIndex>)> {
-    let mut all = BTreeMap::new();
-    for Event { at_ns, fact, .. } in run.events() {
-        match fact {
-            Fact::FaultStart { fault, nodes } => drop(all.insert(fault as usize, ([at_ns; 2], nodes))),
+/// A fault that has begun.
+struct Begun<'a> {
+    /// Its index in the plan.
+    index: usize,
+    fault: &'a sim::fault::Fault,
+    start_ns: u64,
+    end_ns: u64,
+    nodes: Vec<NodeIndex>,
+    sides: Option<[Vec<NodeIndex>; 2]>,
+}
+
+fn faults(run: &PastRun) -> Vec<Begun<'_>> {
+    let (mut all, mut leaders) = (BTreeMap::new(), Leaders::default());
+    for event in run.events() {
+        leaders.observe(&event);
+        match event.fact {
+            Fact::FaultStart { fault, nodes } => {
+                let index = fault as usize;
+                let Some(fault) = run.plan.faults.get(index) else { continue };
+                let sides = story::sides(&run.plan, &fault.inject, &nodes, &leaders);
+                all.insert(
+                    index,
+                    Begun { index, fault, start_ns: event.at_ns, end_ns: event.at_ns, nodes, sides },
+                );
+            }
             Fact::FaultEnd { fault } => {
-                all.get_mut(&(fault as usize)).into_iter().for_each(|(times, _)| times[1] = at_ns)
+                all.get_mut(&(fault as usize)).into_iter().for_each(|begun| begun.end_ns = event.at_ns)
             }
             _ => {}
         }
     }
-    all.into_iter()
-        .filter_map(|(index, (times, nodes))| Some((run.plan.faults.get(index)?, times, nodes)))
-        .collect()
+    all.into_values().collect()
+}
+
+/// When the first of the `blamed` faults begins. Real processes must live through all of them.
+pub(super) fn first_ns(run: &PastRun, blamed: &[usize]) -> Option<u64> {
+    faults(run).iter().filter(|one| blamed.contains(&one.index)).map(|one| one.start_ns).min()
 }
 
 /// The moment after the last kill that has waited for a system call. No script hits that call, so it needs the files that the kill left.
@@ -123,11 +146,7 @@ pub(super) fn after_aimed_kill_ns(run: &PastRun) -> Option<u64> {
         let mut causes = fault.after.iter().flat_map(|after| after.event.parts());
         matches!(fault.inject, Inject::Crash(_)) && causes.any(|cause| matches!(cause, Cause::Call(_)))
     };
-    faults(run)
-        .into_iter()
-        .filter(|(fault, ..)| is_aimed(fault))
-        .map(|(_, [start_ns, _], _)| start_ns + 1)
-        .max()
+    faults(run).iter().filter(|one| is_aimed(one.fault)).map(|one| one.start_ns + 1).max()
 }
 
 /// When the script takes over: just before `wanted_ns`, but not before the servers are ready, or before the last power loss.
@@ -139,10 +158,8 @@ pub(super) fn start_ns(run: &PastRun, wanted_ns: Option<u64>) -> u64 {
         )
     };
     let first_ns = run.events().find(is_load).map_or(0, |event| event.at_ns);
-    let losses = faults(run).into_iter().filter(|(fault, ..)| changes_files(&fault.inject));
-    losses
-        .map(|(_, [start_ns, _], _)| start_ns)
-        .fold(first_ns.max(wanted_ns.unwrap_or(0)).saturating_sub(1), u64::max)
+    let losses = faults(run).into_iter().filter(|one| changes_files(&one.fault.inject));
+    losses.map(|one| one.start_ns).fold(first_ns.max(wanted_ns.unwrap_or(0)).saturating_sub(1), u64::max)
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -153,7 +170,7 @@ impl Script {
     pub(super) fn of(
         run: &PastRun,
         (broken, comparison, happened): (&Broken, Option<&Comparison>, &Happened),
-        from_ns: u64,
+        (from_ns, blamed): (u64, &[usize]),
         servers: &[Server],
         talks: &Talks,
     ) -> Self {
@@ -191,7 +208,7 @@ impl Script {
         script.add_faults(run);
         script.add_processes(run);
         script.add_requests(run, talks);
-        script.simulated = script.simulated_faults(run);
+        script.simulated = script.simulated_faults(run, blamed);
         script.steps.sort_by(|one, other| one.at.total_cmp(&other.at));
         script
     }
@@ -205,16 +222,17 @@ impl Script {
         self.nodes.iter().any(|node| node.name == name)
     }
 
-    /// The faults before the script's start that damage files. If the script makes no fault itself, all before its start count.
-    fn simulated_faults(&self, run: &PastRun) -> Vec<String> {
+    /// The faults before the script's start that damage files, or that the story blames. If the script makes no fault itself, all
+    /// before its start count.
+    fn simulated_faults(&self, run: &PastRun, blamed: &[usize]) -> Vec<String> {
         let is_fault = |step: &Step| matches!(step.action, Action::Signal { .. } | Action::Cut { .. });
         let makes_fault = self.steps.iter().any(is_fault);
-        let counts =
-            |inject: &Inject| !makes_fault || changes_files(inject) || inject.kind().group == Group::Disk;
-        let earlier = faults(run)
-            .into_iter()
-            .filter(|(fault, [start_ns, _], _)| *start_ns <= self.from_ns && counts(&fault.inject));
-        earlier.map(|(fault, ..)| describe::fault_in(&run.plan, fault)).collect()
+        let counts = |Begun { index, fault, .. }: &Begun<'_>| {
+            let damages = changes_files(&fault.inject) || fault.inject.kind().group == Group::Disk;
+            !makes_fault || damages || blamed.contains(index)
+        };
+        let earlier = faults(run).into_iter().filter(|one| one.start_ns <= self.from_ns && counts(one));
+        earlier.map(|one| describe::fault_in(&run.plan, one.fault)).collect()
     }
 
     /// Kills and starts, as the history has them.
@@ -235,12 +253,12 @@ impl Script {
     }
 
     fn add_faults(&mut self, run: &PastRun) {
-        for (fault, [start_ns, end_ns], hit) in faults(run) {
-            let hit = Vec::from_iter(hit.iter().map(|node| run.node(*node).to_owned()));
+        for Begun { fault, start_ns, end_ns, nodes, sides, .. } in faults(run) {
+            let hit = Vec::from_iter(nodes.iter().map(|node| run.node(*node).to_owned()));
             let servers = Vec::from_iter(hit.iter().filter(|node| self.has(node)).cloned());
             let signals =
                 |signal| servers.iter().map(move |node| Action::Signal { node: node.clone(), signal });
-            match (&fault.inject, links(&fault.inject, &hit)) {
+            match (&fault.inject, sides.and_then(|sides| links(run, &fault.inject, &sides))) {
                 _ if end_ns <= self.from_ns => {}
                 (Inject::GracefulStop(_), _) if start_ns > self.from_ns => {
                     signals("TERM").for_each(|it| self.add(start_ns, it))
@@ -251,9 +269,11 @@ impl Script {
                     signals("CONT").for_each(|action| self.add(end_ns, action));
                 }
                 (_, Some(links)) => {
-                    for [node, peer] in links {
-                        self.add(start_ns, Action::Cut { node: node.clone(), peer: peer.clone() });
-                        self.add(end_ns, Action::Heal { node, peer });
+                    for [down_ns, up_ns] in outages(&fault.inject, start_ns, end_ns) {
+                        for [node, peer] in links.iter().cloned() {
+                            self.add(down_ns, Action::Cut { node: node.clone(), peer: peer.clone() });
+                            self.add(up_ns, Action::Heal { node, peer });
+                        }
                     }
                 }
                 _ => self.left_out.push(describe::fault_in(&run.plan, fault)),
@@ -282,20 +302,29 @@ impl Script {
     }
 }
 
-/// The senders and receivers that `inject` parts, if it is a cut of these nodes. One side may say only which role they had then.
-fn links(inject: &Inject, hit: &[String]) -> Option<Vec<[String; 2]>> {
-    let Inject::Cut(cut) = inject else { return None };
-    let is_named = |side: &[String]| side.iter().all(|name| hit.contains(name));
-    let resolved = |side: &[String], other: &[String]| match () {
-        () if is_named(side) => Some(side.to_vec()),
-        () => is_named(other).then(|| hit.iter().filter(|name| !other.contains(name)).cloned().collect()),
+/// The senders and receivers that `inject` parts, if it is a partition. TCP sends again what a cut has dropped, so that stands for
+/// packets that are held back.
+fn links(run: &PastRun, inject: &Inject, [from, to]: &[Vec<NodeIndex>; 2]) -> Option<Vec<[String; 2]>> {
+    let both_ways = match inject {
+        Inject::Cut(cut) => cut.both_ways,
+        Inject::Clog(clog) => clog.both_ways,
+        Inject::Flap(flap) => flap.both_ways,
+        _ => return None,
     };
-    let (from, to): (Vec<String>, Vec<String>) =
-        (resolved(&cut.from, &cut.to)?, resolved(&cut.to, &cut.from)?);
-    let pairs = from.iter().flat_map(|one| to.iter().map(move |other| [one.clone(), other.clone()]));
-    let both = |[one, other]: [String; 2]| {
-        [Some([one.clone(), other.clone()]), cut.both_ways.then_some([other, one])]
-    };
-    Some(pairs.filter(|[one, other]| one != other).flat_map(both).flatten().collect::<Vec<_>>())
-        .filter(|all| !all.is_empty())
+    let pairs = from.iter().flat_map(|one| to.iter().map(move |other| [*one, *other]));
+    let both = pairs.flat_map(|[one, other]| [Some([one, other]), both_ways.then_some([other, one])]);
+    Some(both.flatten().map(|pair| pair.map(|node| run.node(node).to_owned())).collect())
+}
+
+/// The times in which the links of a partition are down.
+fn outages(inject: &Inject, start_ns: u64, end_ns: u64) -> Vec<[u64; 2]> {
+    let Inject::Flap(flap) = inject else { return vec![[start_ns, end_ns]] };
+    // The simulation doesn't swing faster either.
+    let [down_ns, up_ns] = [flap.down_ns, flap.up_ns].map(|length_ns| length_ns.max(1_000_000));
+    let starts =
+        std::iter::successors(Some(start_ns), |at_ns| at_ns.checked_add(down_ns)?.checked_add(up_ns));
+    starts
+        .take_while(|at_ns| *at_ns < end_ns)
+        .map(|at_ns| [at_ns, at_ns.saturating_add(down_ns).min(end_ns)])
+        .collect()
 }

@@ -11,6 +11,8 @@ use crate::run::analysis::{Subject, Topic};
 use crate::run::happened::Happened;
 use crate::run::past::PastRun;
 use crate::run::reproduce::{self, Started};
+use crate::run::story::words;
+use crate::run::told;
 use crate::run::words::brief;
 use scenarios::store::StoredRun;
 use scenarios::{describe, fuzz, replay, usual};
@@ -106,7 +108,9 @@ fn leads(program: &Program, stored: &str, root: &str) -> Option<Vec<String>> {
     let mut subject = Subject { wants_details: false, ..Subject::of(&run, &happened) };
     subject.broken.sort_by_key(|broken| broken.fingerprint != root);
     let all = analyses::of(&subject);
-    Some(all.iter().filter(|one| one.topic == Topic::Cause).filter_map(analysis::lead).collect())
+    let story = subject.story().into_iter().flat_map(|story| words::sentences(story, &run.plan));
+    let others = all.iter().filter(|one| one.topic == Topic::Cause && one.id != told::ID);
+    Some(story.chain(others.filter_map(analysis::lead)).collect())
 }
 
 /// Writes the pages of `failures`. If there `is_time`, and no signal has come, each run is repeated for the calls of its requests.

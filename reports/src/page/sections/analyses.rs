@@ -4,9 +4,10 @@ use super::section;
 use crate::run::analysis::{Analysis, Block, Column, Row, Topic};
 use render::markup::Markup;
 
-/// The sentences at the top of the page, causes first.
+/// The sentences at the top of the page, causes first. The story stands above them.
 pub(super) fn leads(all: &[Analysis], markup: &mut Markup) {
     let mut all = Vec::from_iter(all.iter().filter_map(|one| Some((one, one.lead.as_ref()?))));
+    all.retain(|(one, _)| one.id != crate::run::told::ID);
     all.sort_by_key(|(one, _)| one.topic == Topic::Harm);
     for (one, lead) in all {
         markup.element("p", &[("class", &"lead")], |markup| {

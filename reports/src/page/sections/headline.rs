@@ -2,6 +2,7 @@
 
 use super::super::Page;
 use super::super::data::{Data, is_about};
+use crate::run::story;
 use crate::run::words::{brief, loss, one_line};
 use invariants::recovers;
 use sim::text::{counted, length};
@@ -50,6 +51,9 @@ fn were(count: usize) -> &'static str {
 }
 
 fn harm(page: &Page<'_>, data: &Data<'_>) -> Option<String> {
+    if let Some(stale) = data.story.as_ref().and_then(|one| story::words::headline(one, &page.run.plan)) {
+        return Some(stale);
+    }
     if let Some(share) = data.messages.share() {
         return Some(format!("{share} {} lost{}", were(data.messages.lost().count()), data.messages.place()));
     }
