@@ -43,6 +43,8 @@ pub(crate) struct Failure {
     pub(crate) cause: Vec<String>,
     /// What the analyses of the first run say of its cause, a sentence each.
     pub(crate) leads: Vec<String>,
+    /// How many of those are its story, which comes before its message.
+    pub(crate) told: usize,
     /// Number of runs.
     pub(crate) runs: u64,
     /// The first.
@@ -296,8 +298,9 @@ impl<'a> Batch<'a> {
             };
             lines.push(format!("{word} {}: {}", one.target, one.headline(&self.seeds(one))));
             let message = one.message.lines().skip(usize::from(one.laws.is_empty()));
-            lines.extend(message.map(|line| format!("     {}", brief(line))));
-            lines.extend(one.leads.iter().map(|lead| format!("     {lead}")));
+            let (story, leads) = one.leads.split_at(one.told);
+            let said = story.iter().cloned().chain(message.map(brief)).chain(leads.iter().cloned());
+            lines.extend(said.map(|line| format!("     {line}")));
             lines.extend(self.shrink(one).map(|command| format!("     Next: {command}")));
             lines.extend(one.story.iter().map(|line| format!("     {line}")));
             lines.extend(one.others.iter().map(|other| format!("     also: {}", brief(other))));

@@ -40,6 +40,9 @@ pub(super) fn failure(program: &Program, one: &fuzz::Failure, started: &Started,
     });
     let others =
         one.broken.iter().skip(1).filter(|(other, _)| other.invariant == invariants::messages::LAW.name);
+    let root = plan.zip(one.broken.first()).filter(|_| with_page);
+    let [sentences, others_say] =
+        root.and_then(|(plan, (root, _))| leads(program, plan, &root.fingerprint)).unwrap_or_default();
     let trouble = one.trouble.clone().unwrap_or_default();
     let acceptance = acceptance(one);
     Failure {
@@ -54,11 +57,8 @@ pub(super) fn failure(program: &Program, one: &fuzz::Failure, started: &Started,
             Some(strike) => strike.faults.clone(),
             None => run.as_ref().map(|run| cause(program, &run.plan, plan)).unwrap_or_default(),
         },
-        leads: plan
-            .zip(one.broken.first())
-            .filter(|_| with_page)
-            .and_then(|(plan, (root, _))| leads(program, plan, &root.fingerprint))
-            .unwrap_or_default(),
+        told: sentences.len(),
+        leads: [sentences, others_say].concat(),
         is_error: one.is_error,
         first: one.first.clone(),
         runs: one.runs,
@@ -100,8 +100,8 @@ fn timed(program: &Program, plan: &Plan, stored: Option<&str>) -> Option<Vec<Str
     Some(named.map(|(fault, words)| format!("{}  {words}", fault.name)).collect())
 }
 
-/// What the analyses say of the cause of the violation `root`, if the `stored` run is short.
-fn leads(program: &Program, stored: &str, root: &str) -> Option<Vec<String>> {
+/// The story of the violation `root`, and what the other analyses say of its cause, if the `stored` run is short.
+fn leads(program: &Program, stored: &str, root: &str) -> Option<[Vec<String>; 2]> {
     let run = PastRun::find(stored, &program.store(), program.stack.as_ref()).ok()?;
     (run.capsule.events <= EVENTS_MOST).then_some(())?;
     let happened = Happened::of(run.events());
@@ -110,7 +110,7 @@ fn leads(program: &Program, stored: &str, root: &str) -> Option<Vec<String>> {
     let all = analyses::of(&subject);
     let story = subject.story().into_iter().flat_map(|story| words::sentences(story, &run.plan));
     let others = all.iter().filter(|one| one.topic == Topic::Cause && one.id != told::ID);
-    Some(story.chain(others.filter_map(analysis::lead)).collect())
+    Some([story.collect(), others.filter_map(analysis::lead).collect()])
 }
 
 /// Writes the pages of `failures`. If there `is_time`, and no signal has come, each run is repeated for the calls of its requests.
