@@ -72,10 +72,11 @@ impl Verdict {
         let tried = self.tried.filter(|_| self.wanted.contains(&FaultClass::Partitions))?;
         let mut counts = vec![counted(tried.partitions, "partition")];
         if self.needs_writes {
-            counts.extend([
-                counted(tried.failovers, "observed failover"),
-                counted(tried.writes, "checked write"),
-            ]);
+            let failovers = match tried.failovers {
+                0 => "no failover that a node reported".to_owned(),
+                count => counted(count, "failover"),
+            };
+            counts.extend([failovers, counted(tried.writes, "checked write")]);
         }
         Some(format!("  tried: {}", counts.join(", ")))
     }
@@ -158,7 +159,7 @@ mod tests {
         assert_eq!(of(tried).lines()[0], "NOT JUDGED: no write was confirmed");
         (tried.writes, tried.failovers) = (90, 1);
         assert_eq!(of(tried).exit(), Exit::Success);
-        assert_eq!(of(tried).lines()[3], "  tried: 8 partitions, 1 observed failover, 90 checked writes");
+        assert_eq!(of(tried).lines()[3], "  tried: 8 partitions, 1 failover, 90 checked writes");
     }
 
     #[test]
