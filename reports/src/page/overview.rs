@@ -111,7 +111,7 @@ pub(super) fn draw(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
     page.run.events().for_each(|event| requests.observe(&event));
     let axis = Axis::of(data, end_ns(page, data, &requests));
     let [faults, mut harm, nodes] =
-        [faults(page, data), harm(data), nodes(page, data, axis)].map(|mut rows| {
+        [faults(page, data), harm(data, axis), nodes(page, data, axis)].map(|mut rows| {
             rows.iter_mut().for_each(|row| row.spans.retain(|span| axis.has(span)));
             rows
         });
@@ -223,7 +223,7 @@ fn faults(page: &Page<'_>, data: &Data<'_>) -> Vec<Row> {
 }
 
 /// What was lost, at the times of its confirmation, and the violations if no step shows them.
-fn harm(data: &Data<'_>) -> Vec<Row> {
+fn harm(data: &Data<'_>, axis: Axis) -> Vec<Row> {
     let is_broken = |law: &str| data.broken.iter().any(|one| one.invariant == law);
     let is_lost = data.programs || is_broken(invariants::delivery::LAW.name);
     let lost = data.ledger.missing.iter().filter(|_| is_lost);
@@ -232,7 +232,7 @@ fn harm(data: &Data<'_>) -> Vec<Row> {
     );
     let label = format!("{} lost", lost.len());
     lost.sort_by_key(|span| span.from_ns);
-    lost.dedup_by_key(|span| span.from_ns / (data.end_ns / 2_000).max(1));
+    lost.dedup_by_key(|span| span.from_ns / (axis.length_ns() / MARKS).max(1));
     let found = data.broken.iter().filter(|_| data.story.is_none());
     let found = found.map(|one| Span::at("found", one.at_ns, &one.message)).collect();
     vec![Row::of(label, lost), Row::of("violations".to_owned(), found)]

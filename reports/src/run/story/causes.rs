@@ -35,8 +35,10 @@ impl Gap<'_> {
         let mut blows = self.blows(record, cover, other);
         match (&takeover, cover) {
             (_, Some(_)) if !self.is_lost => blows.clear(),
-            // The old leader's end is a part of the failover only if it comes before that.
-            (Some(step), _) => blows.retain(|hit| hit.from_ns <= step.at_ns && self.hits_first(hit)),
+            // The old leader's end is a part of the failover only if it comes well before that shows.
+            (Some(step), _) => {
+                blows.retain(|hit| hit.from_ns + TAKEOVER_NS <= step.at_ns && self.hits_first(hit))
+            }
             _ => {}
         }
         let blow = self.only(record, &blows);
