@@ -185,7 +185,6 @@ fn select(program: &Program, arguments: &FuzzArgs, suites: Option<&suite::Suites
 }
 
 fn started(arguments: &FuzzArgs, selection: &Selection) -> Result<Started> {
-    let seed_of_commit = arguments.seed_from_commit.as_deref().map(fuzz::seed_of_commit);
     Ok(Started {
         files: selection.files.clone(),
         // The commands that repeat single runs refuse that setting.
@@ -194,7 +193,7 @@ fn started(arguments: &FuzzArgs, selection: &Selection) -> Result<Started> {
             .into_iter()
             .filter(|(name, _)| ![set::OF_SWEEPS, scenarios::scope::SWEEP_RUNS].contains(&name.as_str()))
             .collect(),
-        seed_of_commit: seed_of_commit.transpose().map_err(anyhow::Error::msg)?,
+        seed_of_commit: arguments.seed_of_commit()?,
         commit: reproduce::commit().map(str::to_owned),
         open: selection.scenarios.iter().flat_map(|one| &one.faults).any(|fault| fault.harm.kind().is_none()),
         unreadable: selection.unreadable.clone(),

@@ -3,6 +3,7 @@
 mod findings;
 
 use crate::baseline::{self, Acceptance};
+use crate::finding::Finding;
 use crate::junit::{self, Case, CaseResult, Problem};
 use crate::lost;
 use crate::run::conclusion::listed;
@@ -343,18 +344,6 @@ impl<'a> Batch<'a> {
         }
     }
 
-    /// What fails the batch without being a run: regressions that can't be read, expected violations that no seed showed, and
-    /// lost shards. Each with its scenario or file.
-    fn other_failures(&self) -> Vec<(String, String)> {
-        let unreadable = self.started.unreadable.iter().map(|(path, why)| {
-            (path.clone(), format!("it can't be read: {}", why.lines().next().unwrap_or_default()))
-        });
-        let unseen = self.summary.missing.iter().map(|(target, law)| (plain(target), missing(target, law)));
-        let lost =
-            self.summary.lost_shards.iter().map(|shard| ("a lost shard".to_owned(), lost::words(*shard)));
-        unreadable.chain(unseen).chain(lost).collect()
-    }
-
     /// The number of runs by result, of files that can't be read, and of failures that the baseline lacks.
     pub(crate) fn outcome(&self) -> String {
         let mut text = outcome(self.summary);
@@ -370,14 +359,15 @@ impl<'a> Batch<'a> {
         text
     }
 
-    /// The summary in Markdown.
-    fn markdown(&self) -> String {
+    /// The summary in Markdown, with the `others` that fail the batch without being a run.
+    fn markdown(&self, others: &[Finding]) -> String {
         let mut text = format!("### hogwash: {}\n\n", self.outcome());
         if let Some(outage) = self.longest_outage() {
             let _ = writeln!(text, "{}\n", markdown::escaped(&outage));
         }
-        for (title, message) in self.other_failures() {
-            let _ = writeln!(text, "{}: {}\n", markdown::escaped(&title), markdown::escaped(&message));
+        let others = others.iter().map(|one| format!("{}: {}", one.subject, one.headline));
+        for line in others.chain(self.summary.lost_shards.iter().copied().map(lost::words)) {
+            let _ = writeln!(text, "{}\n", markdown::escaped(&line));
         }
         if self.failures.is_empty() {
             return text;

@@ -385,10 +385,7 @@ impl Search<'_> {
                 break;
             }
             let some = Vec::from_iter(plans.by_ref().take(self.runs.min(self.jobs.max(1) as u64) as usize));
-            let runs = std::thread::scope(|scope| {
-                let runs = Vec::from_iter(some.iter().map(|plan| scope.spawn(|| self.run(plan, &trunks))));
-                Vec::from_iter(runs.into_iter().map(|run| run.join().expect("a sandbox catches panics")))
-            });
+            let runs = crate::campaign::map(some.len(), &some, |plan| self.run(plan, &trunks));
             for (plan, ran) in some.iter().zip(runs) {
                 if let Ok(Ok((summary, _))) = &ran {
                     searched.simulated_ns += summary.sim_ns;

@@ -205,6 +205,15 @@ pub struct FuzzArgs {
 
 #[cfg(not(live))]
 impl FuzzArgs {
+    /// The first seed, if it is taken from a commit.
+    pub(crate) fn seed_of_commit(&self) -> anyhow::Result<Option<u64>> {
+        self.seed_from_commit
+            .as_deref()
+            .map(scenarios::fuzz::seed_of_commit)
+            .transpose()
+            .map_err(anyhow::Error::msg)
+    }
+
     /// The settings that its flags stand for.
     pub(crate) fn overrides(&self) -> Vec<(String, String)> {
         let stalls = self.stalls.then(|| (sim::fault::stalls::KEY.to_owned(), "on".to_owned()));

@@ -14,7 +14,7 @@ use anyhow::{Result, ensure};
 use review::models::intervals::clopper_pearson;
 use scenarios::describe;
 use scenarios::fuzz::around::{Around, Conclusion, Example, RUNS_LEAST, Rate, Search};
-use scenarios::{fuzz, replay};
+use scenarios::replay;
 use serde_json::{Value, json};
 use sim::plan::Plan;
 use sim::text::{counted, harmless, length};
@@ -31,12 +31,11 @@ pub(super) fn around(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
         builds.iter().all(|build| build.lacking.is_empty()),
         "a search needs the variables of its run: set them, or `replay` the run without them, and search around that one"
     );
-    let of_commit = arguments.seed_from_commit.as_deref().map(fuzz::seed_of_commit);
     let (stop, steps) = (interrupt::flag("current runs will be finished")?, Steps::new(program.common.quiet));
     let search = Search {
         stack: &program.stack,
         store: &store,
-        base: of_commit.transpose().map_err(anyhow::Error::msg)?.unwrap_or(arguments.base),
+        base: arguments.seed_of_commit()?.unwrap_or(arguments.base),
         runs: arguments.seeds,
         fail_fast: arguments.campaign.fail_fast,
         jobs: program.jobs(arguments.campaign.jobs),

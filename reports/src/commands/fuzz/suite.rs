@@ -258,16 +258,10 @@ impl<'a> Suites<'a> {
                 println!("{line}");
             }
         };
-        let of_commit = arguments
-            .seed_from_commit
-            .as_deref()
-            .map(fuzz::seed_of_commit)
-            .transpose()
-            .map_err(anyhow::Error::msg)?;
         let drafts = Drafts::new(program.store());
         let options = Options {
             bench: Bench { drafts: Some(&drafts), ..self.bench() },
-            base: of_commit.unwrap_or(arguments.base),
+            base: arguments.seed_of_commit()?.unwrap_or(arguments.base),
             seeds: arguments.seeds,
             overrides: &arguments.overrides(),
             campaign: arguments.campaign.begin(program, stop),

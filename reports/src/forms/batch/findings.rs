@@ -33,15 +33,16 @@ impl Batch<'_> {
             )
         });
         let subject = self.started.files.keys().chain(self.suites.keys()).next().cloned().unwrap_or_default();
+        let others = Vec::from_iter(unreadable.chain(unseen));
         Report {
+            markdown: self.markdown(&others),
             title: "hogwash fuzz".to_owned(),
-            findings: failures.chain(unreadable).chain(unseen).collect(),
+            findings: failures.chain(others).collect(),
             file: self.place(&subject).file,
             subject,
             incompleteness: self.gap(left, sweeps).map(|why| incomplete("search", &why)),
             help: REPRODUCE,
             suites,
-            markdown: self.markdown(),
             adoption: self.failures.iter().map(|one| one.acceptance.line(&brief(&one.message))).collect(),
             ..Report::default()
         }
