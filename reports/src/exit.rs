@@ -25,7 +25,7 @@ pub enum Exit {
 }
 
 /// The meanings of [`Exit::Undecided`].
-pub(crate) const WEAK: &str = "a law or question was undecided or not exercised, a fault never happened or had no effect, or a time limit left runs or questions untried";
+pub(crate) const WEAK: &str = "a law or question is not judged, a fault never happened or had no effect, or a time limit left runs or questions untried";
 
 /// The exit code that shells report after SIGPIPE: 128 plus the signal's number.
 pub(crate) const READER_GONE: i32 = 141;

@@ -132,7 +132,7 @@ fn start(program: &Program, plan: &Plan) -> Result<(Started, Option<judge::map::
     let (outcome, cut) = sandbox::within(budget, &stop, &|| false, run);
     outcome.map_err(ScenarioError::from)?;
     if let Some(cut) = cut {
-        return Err(anyhow::Error::new(cut).context("no verdict, since the start without faults didn't end"));
+        return Err(anyhow::Error::new(cut).context("not judged, since the start without faults didn't end"));
     }
     let heard = heard.lock().unwrap_or_else(PoisonError::into_inner);
     let started = Started {

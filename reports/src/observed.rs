@@ -162,13 +162,13 @@ impl Scouted {
             format!("{} import {} --adapter", program.call(), quoted(&project.path.display().to_string()));
         let lines = match self.peers.obstacle.as_ref()? {
             Obstacle::Apart(apart) => vec![
-                format!("no verdict: {roles} run the same program and name each other, but form no cluster"),
+                format!("not judged: {roles} run the same program and name each other, but form no cluster"),
                 format!("  without a connection to another member: {}", apart.join(", ")),
                 "  if they connect only for requests, name a `client` in `x-hogwash`".to_owned(),
             ],
             Obstacle::NoWrite(client, errors) => {
                 let first = format!(
-                    "no verdict: the cluster of {roles} confirms no write of the client `{client}`, even without faults"
+                    "not judged: the cluster of {roles} confirms no write of the client `{client}`, even without faults"
                 );
                 let advice =
                     "  if it needs another login, set `user`, `password` and `database` in `x-hogwash`";
@@ -177,7 +177,7 @@ impl Scouted {
             }
             _ => {
                 return Some(format!(
-                    "no verdict: {roles} are one cluster, since they run the same program and talk to each other\n  \
+                    "not judged: {roles} are one cluster, since they run the same program and talk to each other\n  \
                      hogwash has no client for their protocol, so it can check no write\n\
                      next: `{skeleton}` writes the skeleton of an adapter, and its lines for the compose file"
                 ));

@@ -245,11 +245,11 @@ impl<'a> Survey<'a> {
         let all = [
             ("survived alone, not together", Outcome::Failed, true),
             ("not survived", Outcome::Failed, false),
-            ("undecided", Outcome::Undecided, false),
+            ("not judged, since the check couldn't finish", Outcome::Undecided, false),
             ("not judged", Outcome::NotJudged, false),
             ("survived", Outcome::Survived, false),
             ("passed with stand-ins", Outcome::NotTested, true),
-            ("not tested", Outcome::NotTested, false),
+            ("not judged, since nothing was exercised", Outcome::NotTested, false),
         ];
         all.into_iter().map(group).filter(|group| !group.answers.is_empty()).collect()
     }
@@ -433,10 +433,13 @@ impl<'a> Survey<'a> {
             .then(|| format!("; {} not judged", counted(self.not_judged(), "question")));
         let found = match (self.findings().len(), untested.count()) {
             (0, _) if self.lacks_application() => {
-                format!("no finding{so_far}, but the application wasn't tested")
+                format!("no finding{so_far}, but the application is not judged")
             }
             (0, 0) => format!("no finding{so_far}"),
-            (0, untested) => format!("no finding{so_far}, but {} not tested", counted(untested, "question")),
+            (0, untested) => format!(
+                "no finding{so_far}, but {} not judged, since nothing was exercised",
+                counted(untested, "question")
+            ),
             (findings, _) => format!("{}{so_far}", counted(findings, "finding")),
         };
         let gaps = if self.start.books.close().is_none() { "; some work isn't judged" } else { "" };

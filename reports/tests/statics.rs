@@ -100,9 +100,9 @@ mod store {
                 "store: data may have outlived a crash in `statics::store::VALUES`",
             ),
             ("", "report latest --check", 0, "undecided"),
-            ("", "fuzz loss.toml --seeds 1", 4, "1 undecided"),
+            ("", "fuzz loss.toml --seeds 1", 4, "1 not judged"),
             ("", "run loss.toml --check-determinism", 3, "these have changed: `statics::store::VALUES`"),
-            ("statics::store::VAL", "run loss.toml", 4, "UNDECIDED"),
+            ("statics::store::VAL", "run loss.toml", 4, "NOT JUDGED"),
             ("statics::store::VALUES", "run loss.toml --strict", 0, "HELD"),
             ("statics::store", "run loss.toml --strict", 0, "HELD"),
         ] {

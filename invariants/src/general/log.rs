@@ -207,6 +207,6 @@ impl Logs {
             .then(|| format!("{logs} read again from {}", Vec::from_iter(replicas).join(", ")));
         let refused = self.all().any(Log::refuses_batches);
         read.into_iter()
-            .chain(refused.then(|| "not tested: stored batches, since each was refused".to_owned()))
+            .chain(refused.then(|| "not judged: stored batches, since each was refused".to_owned()))
     }
 }

@@ -16,7 +16,7 @@ impl Skips {
 
     /// The `remarks` of a law, followed by what was left out.
     pub(super) fn after(&self, remarks: impl IntoIterator<Item = String>) -> Option<String> {
-        let skips = self.0.iter().map(|(what, why)| format!("not tested: {what}, since {why}"));
+        let skips = self.0.iter().map(|(what, why)| format!("not judged: {what}, since {why}"));
         let all = Vec::from_iter(remarks.into_iter().chain(skips));
         (!all.is_empty()).then(|| all.join("; "))
     }

@@ -175,7 +175,7 @@ fn sign(verdict: ClaimVerdict) -> (&'static str, &'static str) {
     match verdict {
         ClaimVerdict::Met => ("✓ met", "met"),
         ClaimVerdict::Missed => ("✗ missed", "missed"),
-        ClaimVerdict::Open => ("? not settled", "open"),
+        ClaimVerdict::Open => ("? not judged", "open"),
     }
 }
 

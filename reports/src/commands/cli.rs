@@ -44,7 +44,7 @@ pub struct Cli {
 
 const EXIT_CODES: &str = "\
 Exit codes: 0 all held, or failed as expected · 1 violation · 2 usage or scenario error
-3 not deterministic · 4 work that isn't judged · 5 undecided or not exercised, with --strict
+3 not deterministic · 4 work that isn't judged · 5 anything else not judged, with --strict
 101 bug in hogwash · 130 interrupted, partial results kept";
 
 /// What to do.

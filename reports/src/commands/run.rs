@@ -261,6 +261,6 @@ pub(super) fn within_limits<T>(
             "after {at}, the run needs more than {} MB, most of this machine's free memory: lower its rate, clients or nodes",
             budget.memory_bytes / 1_000_000
         ),
-        Some(cut) => Err(anyhow::Error::new(cut).context(format!("no verdict after {at} of simulated time"))),
+        Some(cut) => Err(anyhow::Error::new(cut).context(format!("not judged after {at} of simulated time"))),
     }
 }

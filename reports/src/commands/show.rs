@@ -82,7 +82,7 @@ pub(crate) fn run(program: &Program, shown: &Shown<'_>) {
     let is_error = report.is_error && verdict != RunVerdict::Violated;
     let is_unjudged = report.books().close().is_none() && report.broken().is_empty();
     let verdict = match () {
-        () if is_error => paint.doubtful("ERROR, no verdict"),
+        () if is_error => paint.doubtful("ERROR, not judged"),
         () if is_unjudged => paint.doubtful("NOT JUDGED"),
         () => verdict.painted(paint),
     };
@@ -163,7 +163,7 @@ pub(crate) fn laws(program: &Program, laws: &[LawReport]) {
     shown.into_iter().for_each(|law| law_line(law, paint));
     if !idle.is_empty() {
         let names: Vec<_> = idle.iter().map(|law| law.law.name).collect();
-        println!("  not tested: {}", names.join(", "));
+        println!("  not judged, since nothing exercised them: {}", names.join(", "));
     }
 }
 

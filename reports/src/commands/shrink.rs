@@ -273,7 +273,7 @@ fn end(
         return;
     }
     if let Some(limit) = shrunk.limit {
-        println!("  more might go, since a smaller plan has no verdict: {limit}");
+        println!("  more might go, since a smaller plan is not judged: {limit}");
     } else if !shrunk.complete {
         println!("  more might go: shrink it again with a longer --time-limit, such as 10min");
     }

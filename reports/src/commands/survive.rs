@@ -450,7 +450,7 @@ fn judge(survey: &Survey<'_>, is_whole: bool, is_strict: bool) -> Exit {
         eprintln!("error: a failure isn't confirmed yet: {}", answer.question);
         Exit::NothingRan
     } else if is_whole && survey.lacks_application() {
-        eprintln!("error: the application wasn't tested: that takes its images");
+        eprintln!("error: the application is not judged: that takes its images");
         Exit::NothingRan
     } else if is_whole
         && survey
@@ -458,7 +458,7 @@ fn judge(survey: &Survey<'_>, is_whole: bool, is_strict: bool) -> Exit {
             .iter()
             .all(|answer| answer.outcome.is_untested() || answer.outcome == Outcome::Undecided)
     {
-        eprintln!("error: no question was tested");
+        eprintln!("error: no question is judged");
         Exit::NothingRan
     } else if is_strict && survey.fails_strictly() {
         Exit::Undecided.with(books)

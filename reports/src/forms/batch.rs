@@ -168,7 +168,9 @@ impl<'a> Batch<'a> {
                     (true, false) => CaseResult::Skipped(format!("known failure: {}", lines(&expected))),
                     (true, true) => match (summary.shows_nothing(), summary.undecided().next()) {
                         (Some(why), _) => CaseResult::Error(again(&format!("nothing served: {why}"))),
-                        (None, Some(law)) => CaseResult::Skipped(format!("{law} is undecided")),
+                        (None, Some(law)) => {
+                            CaseResult::Skipped(format!("not judged: the check of {law} couldn't finish"))
+                        }
                         (None, None) if is_missed => {
                             CaseResult::Skipped("its fault never happened".to_owned())
                         }
@@ -287,7 +289,7 @@ impl<'a> Batch<'a> {
     pub(crate) fn lines(&self) -> Vec<String> {
         let mut lines = Vec::from_iter(self.longest_outage());
         for ((target, why), (runs, run)) in &self.unchecked {
-            lines.push(format!("UNDECIDED {target}: nothing checked {}", counted(*runs, "run")));
+            lines.push(format!("NOT JUDGED {target}: nothing checked {}", counted(*runs, "run")));
             lines.push(format!("     {why}"));
             lines.push(format!("     Reproduce with: {}", self.started.command(&self.call, run, None)));
         }
@@ -438,7 +440,7 @@ fn outcome(summary: &Summary) -> String {
         let _ = write!(text, ", {missing} didn't occur");
     }
     for (count, what) in [
-        (undecided, "undecided"),
+        (undecided, "not judged, since a check couldn't finish"),
         (without_fault, "without their fault"),
         (nothing_served, "served nobody"),
         (spinning, "stopped early"),

@@ -54,8 +54,9 @@ pub(crate) fn lines(swept: &Swept, replay: impl Fn(&Find) -> Option<String>) -> 
         ));
     }
     if swept.is_undecided {
-        lines
-            .push("  `recovers` is undecided even without an added fault: `hogwash run` says why".to_owned());
+        lines.push(
+            "  `recovers` is not judged even without an added fault: `hogwash run` says why".to_owned(),
+        );
     }
     for (family, count) in &swept.strikes {
         lines.push(format!("  {:width$}  {}", family.words(), numbers(count)));

@@ -81,9 +81,8 @@ impl RunVerdict {
             Self::AsExpected => "VIOLATED, as expected",
             Self::BeyondDesign => "BROKEN BEYOND DESIGN, not a failure",
             Self::NotShown => "HELD, but some seed must show a violation",
-            Self::Undecided => "UNDECIDED",
+            Self::Undecided | Self::NothingTested => "NOT JUDGED",
             Self::Held => "HELD",
-            Self::NothingTested => "NOTHING TESTED",
             Self::NothingServed => "NOTHING SERVED",
         }
     }
@@ -253,32 +252,43 @@ fn remarks(laws: &[LawReport]) -> Vec<String> {
     remarks.flat_map(|(law, text)| lines_of(law, text)).collect()
 }
 
+/// The label of the laws that are undecided or weren't exercised.
+const NOT_JUDGED: &str = "not judged";
+
 /// Why laws are undecided, and what those need that are asked for and untested.
 fn open(laws: &[LawReport]) -> Vec<String> {
     if let Some(law) = laws.iter().find(|law| law.finding.lacks_stalls())
         && RunVerdict::of(laws) == RunVerdict::NothingTested
     {
-        return lines_of("untested", law.finding.because.as_deref().unwrap_or_default());
+        return lines_of(NOT_JUDGED, law.finding.because.as_deref().unwrap_or_default());
     }
     let is_broken = laws.iter().any(|law| !law.finding.violations.is_empty());
     let is_undecided = |law: &LawReport| law.finding.verdict == Verdict::Undecided && !law.expected.is_any();
-    let told = |label: &str, is: fn(&LawReport) -> bool| {
+    let told = |reason: &str, is: fn(&LawReport) -> bool| {
         let some: Vec<&LawReport> = laws.iter().filter(|law| is(law)).collect();
         if is_broken || some.len() > REASONS_MOST {
-            return Vec::from_iter(names(label, laws, is));
+            let names = Vec::from_iter(some.iter().map(|law| law.law.name));
+            let text = (!names.is_empty()).then(|| format!("{}: {reason}", listed(&names)));
+            return text.map(|text| lines_of(NOT_JUDGED, &text)).unwrap_or_default();
         }
         let why = |law: &LawReport| {
             format!("{}: {}", law.law.name, law.finding.because.as_deref().unwrap_or_default())
         };
-        let lines = |law: &LawReport| Vec::from_iter(why(law).lines().flat_map(|text| lines_of(label, text)));
+        let lines =
+            |law: &LawReport| Vec::from_iter(why(law).lines().flat_map(|text| lines_of(NOT_JUDGED, text)));
         some.into_iter().flat_map(lines).collect()
     };
-    [told("undecided", is_undecided), told("untested", LawReport::is_untested)].concat()
+    [told("the check couldn't finish", is_undecided), told("not exercised", LawReport::is_untested)].concat()
+}
+
+/// The column at which the text after `label` begins.
+fn indent(label: &str) -> usize {
+    INDENT.max(label.chars().count() + 3)
 }
 
 /// A label and its text on one line, truncated if necessary.
 pub(crate) fn line(label: &str, text: &str) -> String {
-    let indent = INDENT.max(label.chars().count() + 3);
+    let indent = indent(label);
     let room = COLUMNS - indent;
     let text = match text.char_indices().nth(room) {
         None => text.to_owned(),
@@ -298,7 +308,9 @@ fn wrapped(label: &str, text: &str, most: usize) -> Vec<String> {
     for word in text.split(' ') {
         let has_room = lines.len() < most;
         let last = lines.last_mut().expect("there is one");
-        if has_room && !last.is_empty() && last.chars().count() + 1 + word.chars().count() > COLUMNS - INDENT
+        if has_room
+            && !last.is_empty()
+            && last.chars().count() + 1 + word.chars().count() > COLUMNS - indent(label)
         {
             lines.push(word.to_owned());
         } else {
@@ -306,7 +318,8 @@ fn wrapped(label: &str, text: &str, most: usize) -> Vec<String> {
             last.push_str(word);
         }
     }
-    let labels = std::iter::once(label).chain(std::iter::repeat(""));
+    let blank = " ".repeat(label.chars().count());
+    let labels = std::iter::once(label).chain(std::iter::repeat(&*blank));
     labels.zip(lines).map(|(label, text)| line(label, &text)).collect()
 }
 

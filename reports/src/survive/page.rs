@@ -117,7 +117,7 @@ fn operations(body: &mut Markup, survey: &Survey<'_>) {
             let counts = [
                 (failed, "failed"),
                 (survived, "survived"),
-                (answers.len() - failed - survived, "not tested, not judged or undecided"),
+                (answers.len() - failed - survived, "not judged"),
             ];
             let counts =
                 counts.iter().filter(|(count, _)| *count > 0).map(|(count, word)| format!("{count} {word}"));

@@ -39,7 +39,7 @@ impl Mark {
         match self {
             Self::Failed => ["bad", "F", "failed"],
             Self::Survived => ["good", "S", "survived"],
-            Self::Untested => ["open", "U", "untested"],
+            Self::Untested => ["open", "?", "not judged"],
         }
     }
 

@@ -38,6 +38,6 @@ pub(super) fn annotations(reach: &Reach) -> impl Iterator<Item = (Location, Stri
             function: function.clone(),
             code: String::new(),
         };
-        (place, format!("Changed, and not tested: {one}. Add a request that runs it to the recording."))
+        (place, format!("Changed, and not reached: {one}. Add a request that runs it to the recording."))
     })
 }

@@ -133,7 +133,7 @@ pub(super) fn traffic(plan: &Plan, start: &Start) -> Vec<String> {
         return vec![
             stand_in_roles(plan),
             "a stand-in answers each request at once and calls nothing: what fails with it fails with any program".to_owned(),
-            "not tested with it: data, dependencies, what probes ask, configuration, and the stop signal".to_owned(),
+            "not judged with it: data, dependencies, what probes ask, configuration, and the stop signal".to_owned(),
         ];
     }
     let mut lines =

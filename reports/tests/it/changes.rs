@@ -159,7 +159,7 @@ fn without_a_smoke_test_a_change_can_fail_but_not_pass() {
     project.run(
         "echo >>app.py; hogwash survive --from HEAD --only change:rollout",
         0,
-        &["Can it roll out? not known", "only `GET /` is sent"],
+        &["Can it roll out? not judged", "only `GET /` is sent"],
     );
     project.run(
         "sed -i 's/id, mail/id, email/' app.py; hogwash survive --from HEAD",

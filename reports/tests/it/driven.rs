@@ -82,7 +82,7 @@ fn the_keys_of_a_compose_file_choose_operations_and_laws() {
     let folder = edited(&[("client: adapter", keys)]);
     let offers = [("OFFERS", "get put add count insert members")];
     let hogwash = |arguments: &[&str]| hogwash(folder.path(), &offers, arguments);
-    let untested = "not tested: `lock`, since the adapter doesn't offer it";
+    let untested = "not judged: `lock`, since the adapter doesn't offer it";
     assert_says(&hogwash(&["run", "compose.yaml"]), 0, &["linearizable", untested]);
     let events = |kind| hogwash(&["events", "latest", "--kind", kind]).1;
     assert!(!events("write").contains("key=set") && events("add").contains("key=counter"));
@@ -155,8 +155,8 @@ fn the_image_of_valkey_runs_valkey_or_is_refused_as_a_target() {
 #[test]
 fn a_broken_adapter_is_never_the_fault_of_the_system() {
     needs_programs!();
-    assert_says(&adapted("get put", "get", &["run"]), 4, &["no verdict", "the adapter answers `reading` to"]);
-    assert_says(&adapted("get put delete", "delete", &["run"]), 4, &["no verdict", "KeyError: 'name'"]);
+    assert_says(&adapted("get put", "get", &["run"]), 4, &["not judged", "the adapter answers `reading` to"]);
+    assert_says(&adapted("get put delete", "delete", &["run"]), 4, &["not judged", "KeyError: 'name'"]);
     let silent = edited(&[("python3 -S /adapter.py", "sleep 999")]);
     assert_says(&hogwash(silent.path(), &[], &["run", "compose.yaml"]), 4, &["through the adapter"]);
 }
@@ -403,7 +403,7 @@ fn an_anytime_command_does_not_check_the_work_of_a_killed_driver() {
     let folder =
         harness(SET_UP, &[("anytime_a", ""), ("singleton_driver_b", "sleep 999"), ("finally_c", "")]);
     let run = with_faults(folder.path(), &[], &crash("workload-app-1"));
-    assert_says(&run, 4, &["UNDECIDED", "`main/finally_c` is left out"]);
+    assert_says(&run, 4, &["NOT JUDGED", "`main/finally_c` is left out"]);
 }
 
 #[test]
@@ -429,7 +429,7 @@ fn a_killed_command_may_be_why_others_fail_for_good() {
     assert_says(
         &run,
         4,
-        &["UNDECIDED", "it fails after the faults too, but `main/serial_driver_a` was killed"],
+        &["NOT JUDGED", "it fails after the faults too, but `main/serial_driver_a` was killed"],
     );
 }
 
@@ -470,7 +470,7 @@ fn a_run_that_nothing_has_checked_neither_passes_nor_ends_a_batch() {
     needs_programs!();
     let batch = ["fuzz", "compose.yaml", "--seeds=6", "--base=0", "--jobs=1", "--fail-fast"];
     let silent = hogwash(harness(SET_UP, &[]).path(), &[], &batch);
-    assert_says(&silent, 4, &["0 failed, 0 passed, 6 undecided", "evaluated no assertion"]);
+    assert_says(&silent, 4, &["0 failed, 0 passed, 6 not judged", "evaluated no assertion"]);
     let hangs = "[ $(od -An -N1 -tu1 /dev/urandom) -lt 128 ] && sleep 20 || sleep 999";
     let folder = harness(SET_UP, &[("singleton_driver_a", hangs), ("finally_b", "")]);
     let told = ["0 failed", "`main/singleton_driver_a` hasn't ended", "after the faults Reproduce with:"];

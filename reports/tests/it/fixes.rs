@@ -346,7 +346,7 @@ fn a_run_whose_command_fails_never_holds() {
     Folder::watchdog("6s", &(pause(1, 1) + &command(3))).expect(
         "run x.toml --strict",
         5,
-        &["UNDECIDED", failed],
+        &["NOT JUDGED", failed],
     );
     Folder::watchdog("8s", &(command(1) + &pause(3, 4))).expect("run x.toml", 1, &["VIOLATED"]);
 }

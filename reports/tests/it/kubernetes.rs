@@ -135,7 +135,7 @@ fn a_rollout_is_not_blamed_for_a_hook_that_cannot_run() {
         hogwash(folder.path(), &["survive", "kubernetes/ravelin", "-f", "hook.yaml", "--costs", "none"]);
     assert!(
         code != Some(1)
-            && said.contains("not tested")
+            && said.contains("not judged")
             && said.contains("the preStop hook of api needs its image"),
         "{said}"
     );

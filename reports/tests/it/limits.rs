@@ -78,7 +78,7 @@ fn program_of(hogwash: &Child) -> String {
 fn a_run_that_reaches_its_limit_is_an_error_and_no_failure() {
     needs_programs!();
     let folder = Folder::new("serve 1; toil", "");
-    folder.expect("run x.toml --cpu-limit 1s", 4, &["no verdict", REACHED]);
+    folder.expect("run x.toml --cpu-limit 1s", 4, &["not judged", REACHED]);
     let words = ["ERROR x: ", REACHED, "0 failed, 0 passed, 1 reached a limit"];
     let text = folder.expect("fuzz x.toml --seeds 1 --cpu-limit 1s", 4, &words);
     assert!(!text.contains("FAIL"), "{text}");
@@ -98,7 +98,7 @@ fn shrinking_concludes_nothing_from_a_run_that_reaches_its_limit() {
     needs_programs!();
     let script = "serve 1; [ ! -e begun ] || exit 1; touch begun; sleep 2; toil";
     let arguments = "shrink x.toml --cpu-limit 1s --time-limit 24h --no-explain";
-    let text = Folder::new(script, CRASH).expect(arguments, 0, &["a smaller plan has no verdict", REACHED]);
+    let text = Folder::new(script, CRASH).expect(arguments, 0, &["a smaller plan is not judged", REACHED]);
     assert!(!text.contains("without its faults"), "{text}");
 }
 

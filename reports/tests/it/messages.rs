@@ -121,7 +121,7 @@ fn a_correct_pipeline_holds_through_restarts_and_poison() {
             0,
             &[flow],
         );
-        assert!(!text.contains("undecided"), "{text}");
+        assert!(!text.contains("not judged"), "{text}");
     }
 }
 

@@ -58,7 +58,7 @@ fn shards(members: &[&str], create: &str) -> Option<Folder> {
 fn a_cluster_without_a_client_gets_no_verdict_and_the_skeleton_of_an_adapter() {
     needs_programs!();
     let folder = own_cluster(7000);
-    let words = ["no verdict: north, south, west are one cluster", "import compose.yaml --adapter"];
+    let words = ["not judged: north, south, west are one cluster", "import compose.yaml --adapter"];
     for command in ["fuzz", "test", "survive", "review", "import"] {
         folder.says(&format!("{command} compose.yaml"), 4, &words);
     }

@@ -64,7 +64,9 @@ impl Project {
     fn assert_shop(&self, file: &str, [declaration, branch, linked]: [usize; 3]) {
         let unreached =
             format!("not reached:\n  app/{file}:{branch} in price\n  app/{file}:{linked} in refund\n\n");
-        let declared = format!("not measured:\n  declarations: app/{file}:{declaration}\n");
+        let declared = format!(
+            "not judged, since hogwash can't tell whether they ran:\n  declarations: app/{file}:{declaration}\n"
+        );
         let offer = "GET http://localhost:8000/refund\n  HTTP 200";
         self.run(RECORD, 0, &["? 1 of 3 changed lines;", &unreached, &declared, offer]);
         assert_eq!(self.functions(), json!({"GET /price": ["price"], "GET /total": ["price"]}));

@@ -167,7 +167,7 @@ fn stalls_keep_to_their_share_and_a_run_without_any_is_not_exercised() {
     let (_, text) = project.hogwash("run case.toml --message-format json");
     assert!(text.contains(r#""processes":"not-exercised""#), "{text}");
     let (code, text) = project.hogwash("run case.toml --strict");
-    assert!(code == 5 && text.starts_with("NOTHING TESTED") && text.contains("no thread stalled"), "{text}");
+    assert!(code == 5 && text.starts_with("NOT JUDGED") && text.contains("no thread stalled"), "{text}");
     let (code, text) = project.hogwash("fuzz --seeds 2 --jobs 1 --stalls -- sleep 0.5");
     assert!(code == 4 && text.contains("0 passed, 2 without their fault"), "{text}");
 }

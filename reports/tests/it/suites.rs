@@ -121,8 +121,8 @@ fn unittest_has_a_verdict_and_a_junit_case_for_each_test() {
         format!("hogwash fuzz --seeds 1 --test test_shop.Shop.{name} -- /usr/bin/python3 -m unittest")
     };
     project.expect(&format!("SHOP_MODE=short {}", one("test_broken")), 0, &["1 passed"]);
-    project.expect(&one("test_orders"), 4, &["NOTHING TESTED", "is skipped: no database"]);
-    project.expect(&one("test_misspelt"), 4, &["NOTHING TESTED"]);
+    project.expect(&one("test_orders"), 4, &["NOT JUDGED", "is skipped: no database"]);
+    project.expect(&one("test_misspelt"), 4, &["NOT JUDGED"]);
 }
 
 #[test]
@@ -345,11 +345,7 @@ fn node_blames_only_the_test_that_hangs_or_exits() {
         ("b.test.mjs > follows", None),
     ];
     assert_eq!(ends, expected);
-    project.expect(
-        "hogwash fuzz --seeds 1 -- node --test --test-name-pattern=misspelt",
-        4,
-        &["NOTHING TESTED"],
-    );
+    project.expect("hogwash fuzz --seeds 1 -- node --test --test-name-pattern=misspelt", 4, &["NOT JUDGED"]);
 }
 
 #[test]

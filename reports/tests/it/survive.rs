@@ -218,7 +218,7 @@ fn lost_probe_keys_are_not_the_applications_data_and_a_cache_may_lose_them() {
     store.says("survived with `--appendonly yes --appendfsync always` for db");
     let cache = beside("{ image: redis, command: [redis-server, --save, ''] }");
     cache.has(4, &[]);
-    cache.says("no question was tested");
+    cache.says("no question is judged");
 }
 
 #[test]

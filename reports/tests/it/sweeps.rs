@@ -156,7 +156,7 @@ fn a_strike_that_leaves_a_test_hanging_is_shown() {
     needs_programs!();
     let script = "serve $(date +%s%N); [ $(date +%s) -ge 1767225600 ] || sleep 999; sleep 1; serve last";
     let (code, text) = Folder::new(script, "once = true").hogwash("fuzz x.toml --sweep");
-    assert!(code == 0 && text.contains("recovers: undecided, also with a longer load"), "{text}");
+    assert!(code == 0 && text.contains("recovers: not judged, also with a longer load"), "{text}");
     assert!(text.contains("stepped back for good by 5min") && text.contains(" replay "), "{text}");
 }
 

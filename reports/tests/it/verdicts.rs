@@ -46,7 +46,7 @@ fn a_batch_lists_the_runs_that_served_nobody() {
         let (code, printed) = hogwash(store.path(), arguments);
         let listed = "FAIL all-refused: nothing served on 2 of 2 seeds\n     no request succeeded: status 401\n     seeds 0 1\n";
         assert!(code == 4 && printed.contains(listed), "{printed}");
-        assert!(printed.contains("4 runs: 2 failed, 0 passed, 2 undecided"), "{printed}");
+        assert!(printed.contains("4 runs: 2 failed, 0 passed, 2 not judged"), "{printed}");
     }
     let junit = std::fs::read_to_string(junit).unwrap();
     assert_eq!((junit.matches("<error ").count(), junit.matches("<skipped ").count()), (2, 2), "{junit}");
@@ -72,7 +72,7 @@ fn a_strict_batch_leaves_nothing_untested() {
     let gaps = [
         ("never-read.toml", "never tested: store"),
         ("full-disk-without-writes.toml", "never had an effect: full-disk-1"),
-        ("hangs.toml", "1 undecided"),
+        ("hangs.toml", "1 not judged"),
     ];
     for (file, gap) in gaps {
         let (code, printed) = hogwash(store.path(), &["fuzz", file, "--seeds", "1", "--strict"]);

@@ -468,8 +468,8 @@ impl Answer {
         match (self.outcome, self.broken.first()) {
             (Outcome::NoEffect, _) => "no effect".to_owned(),
             (Outcome::NotTested, _) if self.has_stand_ins => "passed with stand-ins".to_owned(),
-            (Outcome::NotTested, _) => "not tested".to_owned(),
-            (Outcome::Undecided, _) => "undecided".to_owned(),
+            (Outcome::NotTested, _) => "not judged, since nothing was exercised".to_owned(),
+            (Outcome::Undecided, _) => "not judged, since the check couldn't finish".to_owned(),
             (Outcome::NotJudged, _) => "not judged".to_owned(),
             (_, Some(broken)) if self.is_unconfirmed => format!("{} (not confirmed yet)", broken.headline),
             (_, Some(broken)) => broken.headline.clone(),

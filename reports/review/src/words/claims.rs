@@ -16,7 +16,7 @@ pub fn verdict(verdict: ClaimVerdict) -> &'static str {
     match verdict {
         ClaimVerdict::Met => "met",
         ClaimVerdict::Missed => "missed",
-        ClaimVerdict::Open => "not settled",
+        ClaimVerdict::Open => "not judged",
     }
 }
 

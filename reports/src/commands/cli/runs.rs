@@ -39,7 +39,7 @@ pub struct RunArgs {
     /// Run it again in another process, and compare the histories
     #[arg(long)]
     pub check_determinism: bool,
-    /// Fail (exit 5) if a law is undecided, or one that the scenario names was not exercised
+    /// Fail (exit 5) if a law is not judged: its check didn't finish, or the scenario names it and nothing exercised it
     #[arg(long)]
     pub strict: bool,
     /// Show what was accepted, done, received, counted and billed by customer, and what is missing
@@ -68,7 +68,7 @@ pub struct ReplayArgs {
     #[cfg(not(live))]
     #[arg(long, value_name = "NODE@FROM..TO")]
     pub log: Option<crate::log::Window>,
-    /// Fail (exit 5) if a law is undecided, or one that the scenario names was not exercised
+    /// Fail (exit 5) if a law is not judged: its check didn't finish, or the scenario names it and nothing exercised it
     #[arg(long)]
     pub strict: bool,
 }
@@ -90,7 +90,7 @@ pub struct CampaignArgs {
     /// Do only part K of N of the work; `merge` joins the stores of all parts
     #[arg(long, value_name = "K/N")]
     pub shard: Option<scenarios::campaign::Shard>,
-    /// Fail (exit 5) if a run or a question was left out, undecided or not judged, or a fault or law was never tested
+    /// Fail (exit 5) if a run or a question was left out or not judged, or a fault or law was never tested
     #[arg(long)]
     pub strict: bool,
     /// Fail only for findings that this file doesn't have [default: hogwash-known.jsonl, if it exists]
@@ -266,7 +266,7 @@ pub struct MergeArgs {
     /// Fail (exit 1) if a coverage mark of the service was never reached
     #[arg(long)]
     pub require_coverage: bool,
-    /// Fail (exit 5) if runs are missing or undecided, or a fault or law was never tested
+    /// Fail (exit 5) if runs are missing or not judged, or a fault or law was never tested
     #[arg(long)]
     pub strict: bool,
 }

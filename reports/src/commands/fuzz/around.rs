@@ -94,7 +94,7 @@ fn line(name: &str, around: &Around) -> Value {
 }
 
 fn rate(rate: &Rate) -> String {
-    let plan = rate.plan_fails.map_or("has no verdict", |fails| if fails { "fails" } else { "passes" });
+    let plan = rate.plan_fails.map_or("is not judged", |fails| if fails { "fails" } else { "passes" });
     let Some([low, high]) = interval(rate) else {
         return format!("the original run {plan}; no variation has a verdict");
     };
@@ -138,7 +138,7 @@ fn lines(call: &str, name: &str, around: &Around, plan: &Plan) -> Vec<String> {
         Conclusion::FailsOtherwise => "FAILS in another way",
         Conclusion::Fixed => "FIXED",
         Conclusion::Unproven => "HELD, but no fix is shown",
-        Conclusion::NoVerdict => "ERROR, no verdict",
+        Conclusion::NoVerdict => "ERROR, not judged",
     };
     let mut rows = Vec::new();
     if let Some(before) = before {
@@ -166,7 +166,7 @@ fn lines(call: &str, name: &str, around: &Around, plan: &Plan) -> Vec<String> {
             "the original run passes now, but with longer faults or other timing the same failure returns, as below. So the program still doesn't recover from that fault. Replay it, make the program recover whenever the fault comes and however long it lasts, and repeat this command".to_owned(),
         ),
         (Conclusion::Unproven, _) if now.lacks_verdicts() => Some(
-            "the plan or many variations have no verdict: replay the plan, and remove any reasons above"
+            "the plan or many variations are not judged: replay the plan, and remove any reasons above"
                 .to_owned(),
         ),
         (Conclusion::Unproven, None) => Some(

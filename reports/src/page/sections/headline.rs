@@ -30,8 +30,8 @@ pub(in crate::page) fn headline(page: &Page<'_>, data: &Data<'_>) -> String {
     }
     let undecided = of("undecided");
     let verdict = match of("held").len() {
-        _ if !undecided.is_empty() => format!("The run couldn't decide {}", undecided.join(", ")),
-        0 => "No law was tested".to_owned(),
+        _ if !undecided.is_empty() => format!("Not judged: the run couldn't decide {}", undecided.join(", ")),
+        0 => "Not judged: no law was exercised".to_owned(),
         1 => "The only exercised law held".to_owned(),
         held => format!("All {held} exercised laws held"),
     };

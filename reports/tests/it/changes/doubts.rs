@@ -21,7 +21,8 @@ fn a_renamed_variable_answers_for_no_old_doubt() {
     needs_programs!();
     let Some(project) = Project::new(&format!("{VOUCHERS}; {UNLOCK}")) else { return };
     let text = project.run(&format!("sed -i 's/is_valid/is_unused/' app.py; {RACES}"), 0, &["worse? not in"]);
-    assert!(!text.to_lowercase().contains("not judged"), "{text}");
+    // `--only` leaves the questions about the rollout open.
+    assert!(!text.replace("? not judged", "").to_lowercase().contains("not judged"), "{text}");
 }
 
 #[test]

@@ -177,7 +177,7 @@ fn a_description_that_is_found_and_does_not_work_leaves_the_first_answer() {
 fn a_migration_that_nothing_runs_gets_no_yes() {
     needs_programs!();
     let Some(project) = Project::new(&format!("{SCRIPT}; sed -i 1d start.sh")) else { return };
-    let words = ["Can it roll out? not known", "migrations/2.sql, which isn't seen to run"];
+    let words = ["Can it roll out? not judged", "migrations/2.sql, which isn't seen to run"];
     project.run(&format!("{BREAK}; {ROLL_OUT}"), 0, &words);
     let unmounted = format!(
         "sed -i 's|[.]:/app|./app.py:/app/app.py|' compose.yaml; {COMMIT}; touch migrations/3.sql; {LIST}"

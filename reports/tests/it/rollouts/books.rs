@@ -5,7 +5,7 @@ use std::process::Command;
 
 const SURVIVE: &str = "survive new.yaml --from old.yaml --jobs 1";
 const YES: &str = "Can it roll out? yes";
-const NOT_KNOWN: &str = "Can it roll out? not known";
+const NOT_KNOWN: &str = "Can it roll out? not judged";
 
 const REDIS: &str = "name: store
 volumes: { data: }

@@ -175,9 +175,11 @@ fn polling_is_no_use_and_all_forms_say_not_tested() {
     idle.has(0, &[]);
     assert_eq!(idle.answers["restart:worker"]["outcome"], "not-tested", "{}", idle.text);
     assert_eq!([&idle.end["survived"], &idle.end["not-tested"]], [&json!(1); 2]);
-    for (file, sign) in
-        [("a.xml", "skipped=\"1\""), ("a.html", "worker: untested"), ("a.md", "not tested (1)")]
-    {
+    for (file, sign) in [
+        ("a.xml", "skipped=\"1\""),
+        ("a.html", "worker: not judged"),
+        ("a.md", "not judged, since nothing was exercised (1)"),
+    ] {
         let text = std::fs::read_to_string(folder.path().join(file)).unwrap();
         assert!(text.contains(sign) && text.contains("no request depended on worker"), "{text}");
     }

@@ -236,7 +236,7 @@ impl Queue {
         self.finds.extend(new.into_iter().chain(reworded).map(find));
         let law = invariants::recovers::LAW.name.to_owned();
         if !has_failed && strike.hangs(&entry.result) && lane.known.insert(law.clone()) {
-            let message = "undecided, also with a longer load, but not without these faults".to_owned();
+            let message = "not judged, also with a longer load, but not without these faults".to_owned();
             self.finds.push(Find { family, law, message, strike: struck.clone() });
         }
     }

@@ -184,7 +184,7 @@ impl Observed {
         let undecided = report.laws.iter().filter(|law| law.finding.verdict == Verdict::Undecided);
         let unseen = undecided.filter(|law| !OF_REQUESTS.contains(&law.law.name)).map(|law| {
             short(&format!(
-                "`{}` is undecided: {}",
+                "`{}` is not judged: {}",
                 law.law.name,
                 law.finding.because.as_deref().unwrap_or_default()
             ))

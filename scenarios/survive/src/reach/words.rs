@@ -163,7 +163,10 @@ impl Reach {
                 "conditions of the old version that the change removes or alters, and that aren't tested both ways",
                 some(self.one_sided.iter().map(ToString::to_string), most),
             ),
-            ("not measured", unmeasured.chain(self.error.clone()).collect()),
+            (
+                "not judged, since hogwash can't tell whether they ran",
+                unmeasured.chain(self.error.clone()).collect(),
+            ),
             (
                 "no other recorded operation updates the rows of these changed writes, so add one to race with them",
                 some(self.lone_writes.iter().cloned(), most),

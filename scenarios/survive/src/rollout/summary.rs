@@ -84,6 +84,11 @@ impl Summary {
             (ORDER, Some(order)) => (ORDER, order.to_string()),
             (label, _) => (label, answer.clone()),
         });
+        // JSON and stored shards keep their word.
+        let all = all.map(|(label, answer)| match answer.strip_prefix("not known") {
+            Some(reason) => (label, format!("not judged{reason}")),
+            None => (label, answer),
+        });
         let (warnings, answers): (Vec<_>, Vec<_>) =
             all.partition(|(label, _)| [WARNING, NOT_JUDGED, SKIPPED, ACCEPTED, SPENT].contains(label));
         let worse = self.worse.iter().map(|tally| (Tally::QUESTION, tally.words()));
@@ -311,7 +316,8 @@ mod tests {
 
     #[test]
     fn a_time_limit_leaves_the_yes_for_an_upgrade_that_has_ended() {
-        for (has_ended, answer) in [(true, "yes, for the upgrade itself"), (false, "not known")] {
+        let yes = "yes, for the upgrade itself";
+        for (has_ended, answer, in_json) in [(true, yes, yes), (false, "not judged", "not known")] {
             let summary = summary(&[], |rehearsal| {
                 rehearsal.qualifications.push(Qualification::UpgradeOnly);
                 rehearsal.outline = has_ended.then(judge::change::Outline::default);
@@ -319,7 +325,7 @@ mod tests {
                 rehearsal.add_gaps(&[]);
             });
             assert!(summary.lines().next().unwrap().1.starts_with(answer));
-            assert!(summary.bare_answers()[0].1.starts_with(answer));
+            assert!(summary.bare_answers()[0].1.starts_with(in_json));
         }
     }
 
@@ -336,7 +342,7 @@ mod tests {
     #[test]
     fn a_part_that_is_not_applied_leaves_no_yes_for_the_upgrade_itself() {
         for (unapplied, answer) in
-            [(vec![], "yes, for the upgrade itself"), (vec!["a".to_owned()], "not known")]
+            [(vec![], "yes, for the upgrade itself"), (vec!["a".to_owned()], "not judged")]
         {
             let summary = summary(&[], |rehearsal| {
                 rehearsal.qualifications.push(Qualification::UpgradeOnly);

@@ -115,7 +115,7 @@ fn a_missing_or_stopped_shard_leaves_no_yes() {
     ] {
         let (part, lack) = result.unwrap();
         assert!(lack.unwrap().ends_with(expected), "{expected}");
-        assert!(lines(&part.change.unwrap())[ROLLS_OUT].starts_with("not known"), "{expected}");
+        assert!(lines(&part.change.unwrap())[ROLLS_OUT].starts_with("not judged"), "{expected}");
     }
 }
 

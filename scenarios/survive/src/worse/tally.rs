@@ -95,10 +95,10 @@ impl Tally {
         let first = match (self.answer, &self.obstacle) {
             (Verdict::Yes, _) => format!("yes, after {asked} about faults and load"),
             (Verdict::No, _) => format!("not in {asked} about faults and load, on small tables"),
-            (Verdict::NotKnown, Some(why)) => format!("not known: {}", crate::logs::short(why)),
-            (Verdict::NotKnown, None) if self.is_open() => "not known".to_owned(),
+            (Verdict::NotKnown, Some(why)) => format!("not judged: {}", crate::logs::short(why)),
+            (Verdict::NotKnown, None) if self.is_open() => "not judged".to_owned(),
             (Verdict::NotKnown, None) => {
-                "not known: no fault or race fits what the requests reach of it".to_owned()
+                "not judged: no fault or race fits what the requests reach of it".to_owned()
             }
         };
         let counts = [

@@ -398,9 +398,9 @@ fn skipped_unjudged_and_interrupted_questions_never_count_as_passed() {
     let failure = reported(vec![regression(Some(served(0)), lost_row(), &unchanged())], &unchanged());
     for (mut tally, answers, expected, words) in [
         (asked(), &[][..], No, "not in 1 question"),
-        (Tally { left: 2, skipped: 2, ..Tally::default() }, &[], NotKnown, "not known; 2 skipped"),
-        (Tally { not_judged: 1, ..asked() }, &[], NotKnown, "not known; 1 not judged"),
-        (asked().cut_short(LATE), &[], NotKnown, "not known: the time limit"),
+        (Tally { left: 2, skipped: 2, ..Tally::default() }, &[], NotKnown, "not judged; 2 skipped"),
+        (Tally { not_judged: 1, ..asked() }, &[], NotKnown, "not judged; 1 not judged"),
+        (asked().cut_short(LATE), &[], NotKnown, "not judged: the time limit"),
         (asked().cut_short(LATE), &failure, Yes, "yes, after 1 question"),
     ] {
         tally.note(answers);

@@ -245,5 +245,5 @@ fn the_replication_of_the_topic_is_named_only_where_the_brokers_set_none() {
         chosen.contains("`min.insync.replicas`, since the brokers name none, and hogwash's topic has 2"),
         "{chosen}"
     );
-    assert!(!PRODUCT.assert_holds(NONE, "has-own-settings").contains("not tested"));
+    assert!(!PRODUCT.assert_holds(NONE, "has-own-settings").contains("not judged"));
 }

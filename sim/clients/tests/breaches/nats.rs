@@ -307,5 +307,5 @@ fn a_message_that_an_unanswered_pull_has_taken_may_come_late_and_leaves_the_orde
 #[test]
 fn batches_that_are_all_refused_are_named_as_not_tested() {
     let remark = PRODUCT.assert_holds(NONE, "refuses-batches");
-    assert!(remark.contains("not tested: stored batches"), "{remark}");
+    assert!(remark.contains("not judged: stored batches"), "{remark}");
 }

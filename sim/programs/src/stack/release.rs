@@ -21,7 +21,7 @@ impl fmt::Display for OtherRelease {
         let Software { role, product, version, image, .. } = &self.0;
         write!(
             formatter,
-            "no verdict: {role} names the image {image}, and this host has only {product} {}\n\
+            "not judged: {role} names the image {image}, and this host has only {product} {}\n\
              `--pull` fetches the image, and `--host-version` tests the host's release in its place",
             version.as_deref().unwrap_or("of an unknown version")
         )

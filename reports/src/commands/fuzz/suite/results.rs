@@ -229,7 +229,7 @@ impl<'a> Results<'a> {
                 Vec::from_iter(seeds.iter().take(SEEDS_MAX).map(u64::to_string)).join(" ")
             };
             lines.extend(examined.errors.iter().map(|(error, all)| {
-                format!("NO VERDICT for the rest of {label}, on the seeds {}: {error}", seeds(all))
+                format!("NOT JUDGED for the rest of {label}, on the seeds {}: {error}", seeds(all))
             }));
             if !examined.not_deterministic.is_empty() {
                 lines.push(format!(
@@ -240,9 +240,9 @@ impl<'a> Results<'a> {
             let empty = examined.first.as_ref().filter(|first| first.is_empty);
             lines.extend(empty.and_then(|first| first.error.as_ref()).map(|why| match has_run {
                 true => format!("no test has run in {label}"),
-                false => format!("NOTHING TESTED {label}: {why}"),
+                false => format!("NOT JUDGED {label}: {why}"),
             }));
-            lines.extend((examined.seeds == 0).then(|| format!("NOT TRIED {label}")));
+            lines.extend((examined.seeds == 0).then(|| format!("NOT JUDGED {label}: no seed was tried")));
             if let Some(first) = examined.first.as_ref().filter(|_| examined.never_starts()) {
                 lines.push(format!(
                     "{}\nerror: `{label}` ends before its first test",
@@ -250,11 +250,11 @@ impl<'a> Results<'a> {
                 ));
             }
         }
+        lines.extend(self.all.is_empty().then(|| "NOT JUDGED: the command has no test program".to_owned()));
         lines.extend(
-            self.all.is_empty().then(|| "NOTHING TESTED: the command has no test program".to_owned()),
-        );
-        lines.extend(
-            self.missing().filter(|_| has_run).map(|name| format!("NOTHING TESTED for `--test {name}`")),
+            self.missing()
+                .filter(|_| has_run)
+                .map(|name| format!("NOT JUDGED for `--test {name}`: no such test has run")),
         );
         let names = |is_meant: &dyn Fn(&Row<'_>) -> bool| {
             let names =
@@ -350,7 +350,7 @@ impl<'a> Results<'a> {
                 .filter(|_| !self.has_run() && examined.errors.is_empty());
             for error in examined.errors.keys().chain(of_first) {
                 let result = CaseResult::Error(Problem::new("no-verdict", error.clone()));
-                cases.push(Case::new(&class(*unit), "no verdict", result));
+                cases.push(Case::new(&class(*unit), "not judged", result));
             }
         }
         cases
