@@ -216,7 +216,13 @@ impl Test<'_> {
             }
             Strategy::Seeds(classes) => {
                 let batch = FuzzArgs { seeds: seeds(classes), ..self.batch(classes, limit_ns) };
-                Ok(ended(fuzz::of_scenarios(program, &batch)?, verdict))
+                let (exit, summary) = fuzz::of_scenarios(program, &batch)?;
+                // A scenario may have no fault of the wanted kinds, and the sweep still adds its own.
+                let lacks_faults = !classes.is_empty() && summary.without_fault == summary.runs;
+                Ok(match ended((exit, summary), verdict) {
+                    Ended::With(Exit::NothingRan) if lacks_faults => Ended::Unfit,
+                    ended => ended,
+                })
             }
             Strategy::Sweep(classes) => {
                 let mut sweep = FuzzArgs { sweep: true, seeds: 1, ..self.batch(classes, limit_ns) };
