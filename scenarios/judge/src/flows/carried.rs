@@ -12,6 +12,8 @@ use std::rc::Rc;
 
 /// A framework may read a job several times while it takes it.
 const ONE_DELIVERY_NS: u64 = 1_000_000_000;
+/// The most words of a send that count as its values.
+const WORDS_MOST: usize = 32;
 
 /// The way of a series of values from one program through a carrier to others. Its names are roles.
 #[derive(Clone, PartialEq, Eq)]
@@ -228,7 +230,7 @@ impl Carriers {
     }
 }
 
-/// The values of the objects of JSON in a send, and its UUIDs.
+/// The values of the objects of JSON in a send, its UUIDs, and its last words.
 fn other_values(route: &Route, passage: &Passage<'_>) -> invariants::outcomes::Fields {
     let (mut values, mut rest) = (Vec::new(), passage.bytes);
     while let Some(start) = rest.windows(2).position(|pair| pair == b"{\"") {
@@ -241,6 +243,9 @@ fn other_values(route: &Route, passage: &Passage<'_>) -> invariants::outcomes::F
     }
     let uuids = passage.words().values.iter().filter(|word| word.field.class == Class::Uuid);
     values.extend(uuids.map(|word| (format!("after {}", word.field.label), Some(word.text.clone()))));
+    // In any other format, a word may say of which kind the message is. Those of a statement come before its values.
+    let pairs = passage.words().labels.windows(2).rev().take(WORDS_MOST).rev();
+    values.extend(pairs.map(|pair| (format!("word after {}", pair[0]), Some(pair[1].to_string()))));
     values.retain(|(path, _)| path != route.path());
     values
 }
