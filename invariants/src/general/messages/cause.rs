@@ -199,7 +199,8 @@ impl Troubles {
         }
         let is_moving = progress_ns + SERVED_WITHIN_NS > now_ns;
         let may_block = |poison: &Poison| passed_ns.is_none_or(|passed_ns| passed_ns >= poison.from_ns);
-        let mut poison = self.open_poison(ledger, effect).filter(may_block);
+        let mut poison =
+            self.open_poison(ledger, effect, (!is_moving).then_some(progress_ns)).filter(may_block);
         // Other partitions may go on, and so may a consumer between two deliveries of the poison.
         if let Some(poison) = poison.take_if(|poison| poison.is_repeated || !is_moving) {
             return Loss::Failure(Cause::Halted(Some(poison)));
@@ -326,12 +327,18 @@ impl Troubles {
         self.exit(&flow.broker, delivery.at_ns, confirmed.at_ns)
     }
 
-    /// The last poison that the consumers of `effect` have got and never settled, from any topic.
-    fn open_poison(&self, ledger: &Ledger, effect: &Effect) -> Option<Poison> {
+    /// The last poison that the consumers of `effect` have got and never settled, from any topic. One that needs no
+    /// acknowledgement counts only if they have stopped for good at about that time.
+    fn open_poison(&self, ledger: &Ledger, effect: &Effect, stopped_ns: Option<u64>) -> Option<Poison> {
         let all = ledger.poison.iter().filter_map(|number| ledger.messages.get(number));
         let settles = [Hop::Acknowledged, Hop::Rejected, Hop::SetAside];
         let open = all.filter(|one| self.at_consumer(one, effect, &settles).next().is_none());
-        let open = open.map(|one| (one, Vec::from_iter(self.at_consumer(one, effect, &[Hop::Delivered]))));
+        let is_open = |step: &&Step| {
+            step.hop == Hop::Delivered
+                || stopped_ns.is_some_and(|at_ns| at_ns <= step.at_ns + SERVED_WITHIN_NS)
+        };
+        let open =
+            open.map(|one| (one, Vec::from_iter(self.at_consumer(one, effect, DELIVERIES).filter(is_open))));
         let open = Vec::from_iter(open.filter(|(_, deliveries)| !deliveries.is_empty()));
         Some(Poison {
             name: open.last()?.0.name.clone(),
@@ -350,7 +357,14 @@ impl Troubles {
         }
         let hops = [Hop::Delivered, Hop::Taken, Hop::Acknowledged, Hop::Ignored, Hop::Rejected];
         let last = self.at_consumer(message, effect, &hops).next_back()?;
+        let got_ns = self.at_consumer(message, effect, DELIVERIES).next_back().map_or(0, |step| step.at_ns);
+        let is_put_back = |sent: &Step| {
+            sent.at_ns > got_ns
+                && message.last(&[Hop::Confirmed]).is_some_and(|step| step.at_ns >= sent.at_ns)
+        };
         match last.hop {
+            _ if message.last(SENDS).is_some_and(is_put_back) => None,
+            Hop::Taken if message.has(&[Hop::Left]) => None,
             // A framework decides when it acknowledges, so there its own loss differs from one by the team's handler.
             Hop::Acknowledged if flow.framework.is_some() && self.is_interrupted(ledger, case, last) => {
                 Some(Cause::Interrupted(last.party.clone()))

@@ -111,7 +111,9 @@ impl<'a> Successes<'a> {
                     .then_some((path, None)),
                 None => {
                     let has_kinds = kinds.len() <= KINDS_MOST && kinds.len() * 3 <= self.count;
-                    (has_kinds && !kinds.contains(text) && !text.contains(':')).then_some((path, Some(text)))
+                    // A time or the ID of a process changes by itself.
+                    let is_kind = !text.contains(':') && !crate::fields::is_id(text);
+                    (has_kinds && is_kind && !kinds.contains(text)).then_some((path, Some(text)))
                 }
             }
         };
