@@ -4,9 +4,9 @@ use super::flow::{Effect, Flow};
 use super::heard::value;
 use super::names::Names;
 use super::shelves::{Look, occurrences};
-use super::trail::{Commit, Message};
+use super::trail::{Commit, Message, Trail};
 use sim::history::{Fact, Limit};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// What one look shows.
 #[derive(Default)]
@@ -15,6 +15,8 @@ pub(super) struct Count {
     pub(super) facts: Vec<Fact>,
     /// Whether further messages may show that a consumer skips some on purpose.
     pub(super) awaits_witness: bool,
+    /// Whether a message is set aside, which a fault excuses only for a while.
+    pub(super) has_aside: bool,
     /// Whether a lease or a retry may still bring a message back.
     pub(super) is_due: bool,
 }
@@ -72,6 +74,30 @@ pub(super) fn counts(
     };
     let counts = messages.iter().filter_map(count).collect();
     (counts, reused)
+}
+
+/// Other flows may put the same IDs on the shelf of `effect`. A message doesn't owe the entries of those that were never sent.
+pub(super) fn add_unsent(
+    found: &mut [(usize, u64)],
+    trail: &Trail,
+    flows: &[Flow],
+    (flow, effect): (&Flow, &Effect),
+) {
+    let id = |index: usize| value(&trail.messages[index].values, &effect.path);
+    let sibling = |other: &Flow| {
+        let same =
+            other.effects.iter().find(|own| (&own.name, &own.column) == (&effect.name, &effect.column))?;
+        let kept = trail.messages.iter().filter(|one| *one.topic == *other.topic && one.is_kept());
+        let ids = BTreeSet::from_iter(kept.filter_map(|one| value(&one.values, &same.path)));
+        found.iter().any(|(index, _)| id(*index).is_some_and(|id| ids.contains(id))).then_some(ids)
+    };
+    let siblings = Vec::from_iter(
+        flows.iter().filter(|other| effect.times > 1 && other.topic != flow.topic).filter_map(sibling),
+    );
+    for (index, times) in found.iter_mut().filter(|(_, times)| (1..effect.times).contains(times)) {
+        let unsent = siblings.iter().filter(|ids| id(*index).is_some_and(|id| !ids.contains(id))).count();
+        *times = effect.times.min(*times + unsent as u64 * (effect.times / (siblings.len() as u64 + 1)));
+    }
 }
 
 pub(super) fn commits<'a>(message: &'a Message, effect: &'a Effect) -> impl Iterator<Item = &'a Commit> {

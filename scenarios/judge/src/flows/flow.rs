@@ -50,7 +50,7 @@ pub(super) struct Effect {
     pub(super) items: Option<String>,
     /// Whether its number differs from message to message, and no list explains that.
     pub(super) varies: bool,
-    /// If only some messages have it, the path that tells them, and their values there.
+    /// If only some messages have it, the path that tells them, and the values of the others there.
     pub(super) condition: Option<(String, BTreeSet<String>)>,
 }
 

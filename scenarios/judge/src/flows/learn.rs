@@ -58,11 +58,11 @@ impl Effect {
         }
     }
 
-    /// Whether `message` is of the kind that has it.
+    /// Whether `message` is of no kind that is known to lack it.
     pub(super) fn is_due(&self, message: &Message) -> bool {
         self.condition
             .iter()
-            .all(|(path, kinds)| value(&message.values, path).is_some_and(|kind| kinds.contains(kind)))
+            .all(|(path, kinds)| value(&message.values, path).is_some_and(|kind| !kinds.contains(kind)))
     }
 
     /// Whether `row` has the values that its update sets.
@@ -443,8 +443,12 @@ impl<'a> Evidence<'a> {
         set.filter_map(state).collect()
     }
 
-    /// The path whose value says whether a message has an effect that those of the sample have so often, and those values.
+    /// The path whose value says whether a message has an effect that those of the sample have so often, and the values without it.
     fn condition(&self, counts: &[u64]) -> Option<(String, BTreeSet<String>)> {
+        // If only the latest lack it, it lags, and a time would seem to explain that.
+        if counts.is_sorted_by_key(|count| *count == 0) {
+            return None;
+        }
         self.sample[0].values.iter().find_map(|(path, _)| {
             let mut kinds = BTreeMap::<_, BTreeSet<bool>>::new();
             for (message, count) in self.sample.iter().zip(counts) {
@@ -453,7 +457,7 @@ impl<'a> Evidence<'a> {
             // With more kinds, any field would explain it.
             let explains =
                 kinds.len() * 3 <= counts.len() && kinds.values().all(|outcomes| outcomes.len() == 1);
-            kinds.retain(|_, outcomes| outcomes.contains(&true));
+            kinds.retain(|_, outcomes| outcomes.contains(&false));
             explains.then(|| (path.clone(), kinds.into_keys().map(str::to_owned).collect()))
         })
     }

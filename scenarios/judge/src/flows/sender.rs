@@ -82,7 +82,7 @@ impl Sample {
         }
     }
 
-    /// Sends copies until the producers end, once a consumer has shown where its broker is. None is sent twice, so no duplicate is hogwash's own.
+    /// Sends copies until the producers are held, once a consumer has shown where its broker is. None is sent twice, so no duplicate is hogwash's own.
     pub(super) async fn send(self, follower: Rc<RefCell<Follower>>) {
         let (mut rng, mut turn) = (sim::node::stream("sample"), 0);
         for number in 1..=u64::MAX {

@@ -1,7 +1,7 @@
 //! Waits after the faults until nothing is due, and records what is there then.
 //!
 //! First the producers go on, which shows whether work moves again. If a lease or a retry may still bring a message back, they are
-//! ended, so that hours of simulated time cost little.
+//! held between the looks, so that hours of simulated time cost little.
 
 use super::count::Count;
 use super::flow::Flow;
@@ -11,6 +11,7 @@ use super::trail::{Message, Trail};
 use super::{Follower, PAUSE, totals};
 use crate::clock::{now, now_ns};
 use crate::observe::work_done;
+use invariants::tolerances::SERVED_WITHIN_NS;
 use sim::history::{Channel, Fact, NodeIndex};
 use sim::time::sleep;
 use sim::{control, fault};
@@ -30,6 +31,10 @@ const HORIZON: Duration = Duration::from_mins(75);
 const WORK_MAX: u64 = 6_000_000;
 /// The last time, which shows whether consumers gain on their backlog.
 const TREND_NS: u64 = 30_000_000_000;
+/// The messages of this time after all that a fault may excuse show whether consumers work again.
+const LATER_NS: u64 = 5_000_000_000;
+/// A held producer runs for this time before each look, since it may also be the one that brings lost work back.
+const TURN: Duration = Duration::from_secs(2);
 /// A producer stands still if it is silent for this many of its usual pauses.
 const PAUSES_MOST: u64 = 3;
 
@@ -106,6 +111,17 @@ impl Watch<'_> {
             sleep(pause.min(limit.saturating_sub(now()))).await;
             pause = (pause * 3 / 2).min(PAUSE_MAX);
             let count = self.look().await;
+            // A consumer may set all aside from now on, so further messages are owed.
+            let later_ns = healed_ns + SERVED_WITHIN_NS + LATER_NS;
+            let has_room = Duration::from_nanos(later_ns + LATER_NS) < limit && now() < limit;
+            if has_room
+                && self.counter.owed_ns < later_ns
+                && count.as_ref().is_ok_and(|count| count.has_aside)
+            {
+                self.counter.owed_ns = later_ns;
+                sleep(Duration::from_nanos(later_ns).saturating_sub(now())).await;
+                continue;
+            }
             let follower = self.follower.borrow();
             let waits = |count: &Count| {
                 count.awaits_witness || count.facts.iter().any(|fact| follower.ledger.waits_for(fact))
@@ -117,18 +133,21 @@ impl Watch<'_> {
         }
     }
 
-    /// Ends the producers, and looks until `least` and until nothing is due, or until the `horizon`.
+    /// Holds the producers, and looks until `least` and until nothing is due, or until the `horizon`.
     async fn at_rest(&mut self, least: Duration, horizon: Duration) -> Result<Count, String> {
         self.follower.borrow_mut().is_resting = true;
-        self.sources().into_iter().for_each(control::crash);
         self.counter.is_long = true;
+        let sources = self.sources();
         let (mut pause, work_max, mut was_due) = (PAUSE, work_done() + WORK_MAX, true);
         loop {
-            sleep(
-                if was_due { pause } else { least.saturating_sub(now()).max(PAUSE) }
-                    .min(horizon.saturating_sub(now())),
-            )
-            .await;
+            let wait = if was_due { pause } else { least.saturating_sub(now()).max(PAUSE) };
+            let wait = wait.min(horizon.saturating_sub(now()));
+            if wait > PAUSE_MAX {
+                sources.iter().copied().for_each(control::pause);
+                sleep(wait - TURN).await;
+                sources.iter().copied().for_each(control::resume);
+            }
+            sleep(if wait > PAUSE_MAX { TURN } else { wait }).await;
             pause = (pause * 3 / 2).min(LONG_PAUSE_MAX);
             let count = self.look().await;
             let has_backlog = self
@@ -144,7 +163,7 @@ impl Watch<'_> {
         }
     }
 
-    /// The programs that only bring work in.
+    /// The programs that bring work in, and that no other needs.
     fn sources(&self) -> Vec<NodeIndex> {
         let follower = self.follower.borrow();
         let (trail, wire) = (&follower.trail, self.shelves.application.wire.borrow());

@@ -1,7 +1,7 @@
 //! Turns the looks after the faults into the tallies of the owed messages.
 
 use super::Follower;
-use super::count::{Count, Sets, commits, counts};
+use super::count::{Count, Sets, add_unsent, commits, counts};
 use super::filters::{Skip, Successes};
 use super::flow::{Effect, Flow};
 use super::shelves::Look;
@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Default)]
 pub(super) struct Counter {
     /// Later messages aren't owed.
-    owed_ns: u64,
+    pub(super) owed_ns: u64,
     /// By message and effect, the most that a look has found.
     most: BTreeMap<(usize, String), u64>,
     /// The effects whose entries the programs remove or overwrite by themselves.
@@ -38,21 +38,23 @@ impl Counter {
             let own = Vec::from_iter(
                 trail.messages.iter().enumerate().filter(|(_, one)| *one.topic == *flow.topic),
             );
-            let mut lacking = BTreeSet::new();
+            let (mut lacking, mut done) = (BTreeSet::new(), BTreeSet::new());
             for effect in &flow.effects {
                 match look.left_out.get(&effect.name).filter(|_| !self.is_long) {
                     Some(why) => {
                         count.doubt(flow, format!("in the end, no {} can be read, since {why}", effect.name))
                     }
                     None => {
-                        let found = self.found(&own, (flow, effect), look, &mut count);
+                        let mut found = self.found(&own, (flow, effect), look, &mut count);
+                        add_unsent(&mut found, trail, flows, (flow, effect));
+                        done.extend(found.iter().filter(|(_, times)| *times > 0).map(|(index, _)| *index));
                         lacking.extend(self.tally(trail, (flow, effect), &found, &mut count));
                     }
                 }
             }
             let owed =
                 own.iter().filter(|(_, one)| self.is_owed(flow, one)).map(|(index, _)| *index).collect();
-            let search = Search { follower, flow, look, messages: &own, owed, lacking };
+            let search = Search { follower, flow, look, messages: &own, owed, lacking, done };
             search.tell(self.open.entry(flow.topic.clone()).or_default(), &mut count);
         }
         // Messages of a consumer that begin only with the faults are retries or dead letters.

@@ -16,6 +16,8 @@ use std::rc::Rc;
 const LETTERS_MAX: usize = 80;
 /// From this length on, a part of a topic that has a digit is an ID.
 const ID_LETTERS_MIN: usize = 16;
+/// A producer has this time to note that a message is sent.
+const NOTING_NS: u64 = 2_000_000_000;
 /// A consumer that still gets messages this long after one has finished with that.
 const WORK_NS: u64 = 5_000_000_000;
 
@@ -162,6 +164,13 @@ fn likeness(text: &str) -> Digest {
 }
 
 impl Message {
+    /// Whether a fault came so soon after its send that its producer may not have taken note of that.
+    fn has_met_fault(&self) -> bool {
+        sim::fault::begun()
+            .iter()
+            .any(|(_, time)| time.start <= self.sent_ns + NOTING_NS && self.sent_ns <= time.end)
+    }
+
     /// Whether no fault can have made its producer doubt its confirmation.
     fn is_calm(&self) -> bool {
         self.faults == (sim::fault::ended(), false) && !sim::fault::are_active()
@@ -317,6 +326,8 @@ impl Trail {
             Some(naming) => {
                 naming.is_derived
                     || is_retry
+                    // Each attempt may have a time of its own.
+                    || name.len() >= LONG && earlier.has_met_fault()
                     || earlier.digest == Some(digest) && !(has_moved_on && earlier.is_calm())
             }
             None => false,

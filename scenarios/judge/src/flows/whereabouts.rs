@@ -23,6 +23,8 @@ pub(super) struct Search<'a> {
     pub(super) messages: &'a [(usize, &'a Message)],
     pub(super) owed: BTreeSet<usize>,
     pub(super) lacking: BTreeSet<usize>,
+    /// Those that have any of its effects.
+    pub(super) done: BTreeSet<usize>,
 }
 
 impl<'a> Search<'a> {
@@ -31,7 +33,21 @@ impl<'a> Search<'a> {
     pub(super) fn tell(&self, is_open: &mut bool, count: &mut Count) {
         let Self { follower, flow, look, owed, lacking, .. } = self;
         let (messages, is_carried) = (&follower.trail.messages, flow.channel == Channel::Carried);
-        let (aside, mut left) = self.places();
+        let (mut aside, mut left) = self.places();
+        // Those that aren't blamed for their missing effects have others, which the time without faults hasn't shown.
+        let is_skipped = |index: &usize| {
+            owed.contains(index) && !lacking.contains(index) && messages[*index].deliveries > 0
+        };
+        for place in
+            BTreeSet::from_iter(aside.iter().filter(|(index, _)| is_skipped(index)).map(|(_, place)| place))
+        {
+            let reason = format!(
+                "a rare kind of its messages has a {place}, which isn't counted: let its producer send that kind more often"
+            );
+            count.doubt(flow, reason);
+        }
+        aside.retain(|index, _| lacking.contains(index));
+        count.has_aside |= !aside.is_empty() || lacking.iter().any(|index| messages[*index].is_dead_letter);
         *is_open |= !left.is_empty();
         // A carrier may keep its finished messages too.
         let is_passing = |place: &str| flow.usual.get(place) != Some(&true);
@@ -64,14 +80,12 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Where lacking messages are set aside, and where the carrier has any.
+    /// Where messages are in place of their effects, and where the carrier has any.
     fn places(&self) -> (Places<'a>, Places<'a>) {
         let (flow, trail) = (self.flow, &self.follower.trail);
         let first_ns = sim::fault::begun().iter().map(|(_, time)| time.start).min().unwrap_or(u64::MAX);
-        let healthy = self
-            .messages
-            .iter()
-            .filter(|(index, one)| one.sent_ns < first_ns && !self.lacking.contains(index));
+        let healthy =
+            self.messages.iter().filter(|(index, one)| one.sent_ns < first_ns && self.done.contains(index));
         let passed =
             BTreeSet::from_iter(healthy.flat_map(|(_, one)| &one.commits).map(|commit| &commit.place));
         let names = names(self.messages.iter().copied(), flow.naming.path.as_deref().unwrap_or_default());
@@ -86,17 +100,19 @@ impl<'a> Search<'a> {
                 && flow.effects.iter().all(|effect| effect.name != *name);
             // A short ID is anywhere by chance.
             let is_new = is_for_failures && !flow.usual.contains_key(name);
-            let is_wanted = is_carriers || is_for_failures && !self.lacking.is_empty();
+            let is_wanted = is_carriers || is_for_failures;
             for (row, _) in shelf.rows.iter().filter(|(_, times)| *times > 0 && is_wanted) {
                 for (column, text) in row.iter().filter_map(|(column, text)| Some((column, text.as_ref()?))) {
                     let ids =
                         names.find(text).filter(|(id, _)| id.len() >= LONG || is_new || self.is_id(column));
                     for index in ids.flat_map(|(id, _)| names.messages(id)) {
-                        let has_failed =
-                            || is_for_failures || self.tells_of_failure(row, &trail.messages[*index]);
-                        aside.extend(
-                            (self.lacking.contains(index) && has_failed()).then_some((*index, name.as_str())),
-                        );
+                        let is_aside = match self.lacking.contains(index) {
+                            true => is_for_failures || self.tells_of_failure(row, &trail.messages[*index]),
+                            false => {
+                                is_for_failures && !self.done.contains(index) && !flow.effects.is_empty()
+                            }
+                        };
+                        aside.extend(is_aside.then_some((*index, name.as_str())));
                         left.extend(is_carriers.then_some((*index, name.as_str())));
                     }
                 }
