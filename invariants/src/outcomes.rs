@@ -349,6 +349,9 @@ pub struct Context {
     pub operations: Vec<String>,
     /// The changed tables that are keys of a key-value store.
     pub keyed: BTreeSet<String>,
+    /// The parts that only the job of the first request changes.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub of_jobs: BTreeSet<String>,
     /// By table with new rows, the column that has their keys.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub id_columns: BTreeMap<String, String>,

@@ -86,7 +86,8 @@ pub(crate) fn run(program: &Program, verb: Option<Verb>) -> Result<Exit> {
             if !arguments.around {
                 outputs::prepare(program, &mut arguments.campaign)?;
             }
-            fuzz::fuzz(program, &arguments)
+            applications::survey_for_fuzz(program, &arguments)
+                .unwrap_or_else(|| fuzz::fuzz(program, &arguments))
         }
         #[cfg(not(live))]
         Some(Verb::Merge(arguments)) => merge::merge(program, &arguments),

@@ -17,17 +17,27 @@ pub(crate) struct Entry {
 
 impl Entry {
     pub(crate) fn find(program: &Program, path: &Path, flags: &ComposeArgs) -> Result<Self> {
+        let (entry, notes) = Self::quietly(program, path, flags)?;
+        notes.iter().for_each(|note| program.say_once(&format!("note: {}", harmless(note))));
+        Ok(entry)
+    }
+
+    /// The same, with its notes unsaid.
+    pub(crate) fn quietly(
+        program: &Program,
+        path: &Path,
+        flags: &ComposeArgs,
+    ) -> Result<(Self, Vec<String>)> {
         let is_built_in = path.to_str().is_some_and(|word| {
             scenarios::library::file(word).is_some()
                 || review::library::BUILT_IN.iter().any(|(name, _)| *name == word)
         });
         if is_built_in && !import::has_system(path) {
-            return Ok(Self { system: path.to_owned(), flags: flags.clone(), file: None });
+            return Ok((Self { system: path.to_owned(), flags: flags.clone(), file: None }, Vec::new()));
         }
         let Located { system, file, notes } = import::locate(path, program.stack.as_ref())?;
-        notes.iter().for_each(|note| program.say_once(&format!("note: {}", harmless(note))));
         let flags = file.as_ref().map_or_else(|| flags.clone(), |file| completed(flags.clone(), file));
-        Ok(Self { system, flags, file })
+        Ok((Self { system, flags, file }, notes))
     }
 
     /// Whether it is a compose file or manifests, and no file of hogwash's own.

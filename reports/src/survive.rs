@@ -5,6 +5,7 @@ mod dependencies;
 pub(crate) mod diagram;
 pub(crate) mod experiments;
 pub(crate) mod forms;
+mod hops;
 pub(crate) mod kept;
 pub(crate) mod markdown;
 pub(crate) mod origins;
@@ -29,6 +30,7 @@ use survive::answer::{Answer, Outcome};
 use survive::change::StageOverview;
 use survive::cluster::stand_ins;
 use survive::finding::{self, Finding};
+use survive::hops::Route;
 use survive::shards::About;
 use survive::start::Start;
 use survive::{baseline, released, roles};
@@ -223,6 +225,15 @@ impl<'a> Survey<'a> {
         self.rollout.map_or(&[], |rollout| &rollout.stages)
     }
 
+    /// The operations whose gaps are asked about. A rehearsal opens with its own answers.
+    fn routes(&self) -> Vec<Route<'a>> {
+        if self.rollout.is_some() {
+            Vec::new()
+        } else {
+            survive::hops::routes(&self.start.gaps, self.answers)
+        }
+    }
+
     fn reach(&self) -> Option<&'a survive::reach::Reach> {
         self.rollout.map(|rollout| &rollout.summary.reach)
     }
@@ -261,6 +272,10 @@ impl<'a> Survey<'a> {
             .iter()
             .any(|answer| answer.outcome == Outcome::NotTested && !answer.is_void && !answer.is_aimed);
         (has_unused && group.is_without_figures() && !self.lacks_application()).then_some(words::TO_TEST)
+    }
+
+    pub(crate) fn only_visits_pages(&self) -> bool {
+        self.plan.settings.get("workload.pages").is_some_and(|pages| !pages.is_empty())
     }
 
     /// Whether users reach only stand-ins.

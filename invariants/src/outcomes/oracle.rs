@@ -358,7 +358,12 @@ impl Comparison {
             (_, Some(Circumstance::Midway)) => Damage::TornRead,
             _ if worst.is_some_and(|(_, part)| is_read(part)) => Damage::Stale,
             (Disturbance::Race, _) | (_, Some(Circumstance::Burst)) => Damage::Race,
-            _ if worst.is_some_and(|(_, part)| part.expires()) => Damage::HalfDone,
+            _ if shown().next().is_some_and(|(reason, delta)| {
+                delta.entry.part.expires() && *reason != Reason::LostWrite
+            }) =>
+            {
+                Damage::HalfDone
+            }
             _ if evidence.trial.is_success(0) && has_no_effect => Damage::Lost,
             _ if shown().any(is_doubled) => Damage::DoneTwice,
             _ if evidence.has_given_up() => Damage::GivenUp,

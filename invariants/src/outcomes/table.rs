@@ -14,9 +14,10 @@ use super::{Change, Circumstance, Delivery, Disturbance, Entry, Part, Reason};
 type Rule = fn(&Case<'_>) -> bool;
 
 /// The first rule that applies gives the reason. Without one, a difference is [`Reason::Unexplained`].
-const TABLE: [(Rule, Reason); 22] = [
+const TABLE: [(Rule, Reason); 23] = [
     (|case| case.is_part_of_giving_up(), Reason::RecordedFailure),
     (|case| case.follows_from_the_experiment(), Reason::Trace),
+    (|case| case.loses_a_job(), Reason::LostWrite),
     (|case| case.is_equal_by_chance(), Reason::Trace),
     (|case| case.is_spare_key(), Reason::Trace),
     (|case| case.records_an_attempt(), Reason::Trace),
@@ -404,6 +405,18 @@ impl Case<'_> {
 
 /// The rules that show a breach of the application's own intent.
 impl Case<'_> {
+    /// An accepted job that never runs is lost, even if all that it would have written expires.
+    fn loses_a_job(&self) -> bool {
+        let (evidence, of_jobs) = (self.evidence, &self.evidence.comparison.context.of_jobs);
+        let mut effects = evidence.usual_parts().filter(|part| of_jobs.contains(part.name()));
+        matches!(self.disturbance(), Disturbance::Fault { .. })
+            && evidence.is_confirmed
+            && self.is_missing()
+            && of_jobs.contains(self.part().name())
+            && !self.varies_without_faults()
+            && effects.all(|part| part.expires() && entries(&evidence.observed, part).is_empty())
+    }
+
     fn lacks_file(&self) -> bool {
         let evidence = self.evidence;
         let is_removal = |entry: &Entry| matches!(entry.change, Change::Removed(_));

@@ -84,6 +84,8 @@ pub(super) fn run(program: &Program, mut verb: ApplicationVerb) -> Result<Exit> 
     }
 }
 
+pub(super) use survive::for_fuzz::survey as survey_for_fuzz;
+
 /// The values of `--set`, if `verb` takes that flag.
 pub(super) fn overrides(verb: &mut ApplicationVerb) -> Option<&mut Vec<(String, String)>> {
     match verb {

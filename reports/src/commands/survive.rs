@@ -13,6 +13,7 @@ mod described;
 mod experiments;
 mod files;
 mod fixes;
+pub(super) mod for_fuzz;
 pub(crate) mod init;
 mod list;
 mod opened;
@@ -117,6 +118,9 @@ pub struct SurviveArgs {
     /// Whether the change of a cluster or a pipeline is rehearsed.
     #[arg(skip)]
     pub rolls_members: bool,
+    /// Whether an outage only warns if a service with one replica can't avoid it.
+    #[arg(skip)]
+    pub spares_one_replica: bool,
     /// The seed of all randomness
     #[arg(long, default_value_t = 0)]
     pub seed: u64,
@@ -331,6 +335,10 @@ fn run(
     }
     fixes::locate(program, arguments, &system, described.file.as_deref(), &mut answers);
     rehearsed.amend(program, arguments, &system, &described, &asked, &mut answers)?;
+    if arguments.spares_one_replica {
+        let roles = survive::roles::all(&system.plan);
+        answers.iter_mut().for_each(|answer| answer.spare_one_replica(&roles));
+    }
     let questions = usize::from(start.answer().is_some()) + asked.len();
     let before = before.map(|before| survive::released::translated(before, &all));
     let about = About {
@@ -438,8 +446,15 @@ fn judge(survey: &Survey<'_>, is_whole: bool, is_strict: bool) -> Exit {
         .iter()
         .chain(&books.complaint())
         .for_each(|line| eprintln!("{}", sim::text::harmless(line)));
+    let Start { refusals, effects, .. } = survey.start;
+    if !refusals.is_empty() || effects.is_empty() && books.close().is_none() && survey.only_visits_pages() {
+        eprintln!("error: {}", survive::start::NO_WORK);
+        refusals.last().inspect(|last| eprintln!("  {last}"));
+    }
     if survey.answers.iter().any(|answer| survey.fails(answer)) {
         Exit::Violation
+    } else if !refusals.is_empty() {
+        Exit::NothingRan
     } else if !survey.lost.is_empty() {
         survey.lost.iter().for_each(|shard| eprintln!("error: {}", crate::lost::words(*shard)));
         Exit::NothingRan

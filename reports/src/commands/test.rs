@@ -259,7 +259,16 @@ impl Test<'_> {
     fn survey(&self, time_limit: Option<u64>) -> SurviveArgs {
         let TestArgs { path: system, from, set, .. } = self.arguments.clone();
         let (seed, compose, campaign) = (self.seed, self.compose.clone(), self.campaign(time_limit));
-        SurviveArgs { system, from, seed, set, campaign, compose, ..SurviveArgs::default() }
+        SurviveArgs {
+            system,
+            from,
+            seed,
+            set,
+            campaign,
+            compose,
+            spares_one_replica: true,
+            ..SurviveArgs::default()
+        }
     }
 }
 

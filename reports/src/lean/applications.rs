@@ -1,6 +1,6 @@
 //! The commands that a lean build refuses.
 
-use crate::cli::MergeArgs;
+use crate::cli::{FuzzArgs, MergeArgs};
 use crate::exit::Exit;
 use crate::program::Program;
 use anyhow::{Result, bail};
@@ -26,6 +26,10 @@ pub(super) fn overrides(_: &mut ApplicationVerb) -> Option<&mut Vec<(String, Str
 
 pub(super) fn run(_: &Program, _: ApplicationVerb) -> Result<Exit> {
     bail!(programs::effects::lean_lacks("this command"))
+}
+
+pub(super) fn survey_for_fuzz(_: &Program, _: &FuzzArgs) -> Option<Result<Exit>> {
+    None
 }
 
 pub(super) fn merge(_: &Program, _: &MergeArgs, _: &[Store]) -> Option<Result<Exit>> {

@@ -52,7 +52,7 @@ pub(crate) fn end(survey: &Survey<'_>) -> Value {
         "failed": count(|outcome| outcome == Outcome::Failed), "not-tested": count(Outcome::is_untested),
         "findings": survey.findings().len(), "warnings": warnings, "seconds": survey.seconds,
         "not-judged": survey.not_judged(), "is-complete": !survey.is_weak(), "change": survey.rollout.map(|own| json!({"summary": own.summary.bare_answers(), "scope": own.summary.scope, "order": own.summary.order, "reach": own.summary.reach, "worse": own.summary.worse, "outline": own.outline, "stages": own.stages, "differences": own.differences})),
-        "stand-ins": stand_ins::all(survey.plan), "books": survey.start.books,
+        "stand-ins": stand_ins::all(survey.plan), "books": survey.start.books, "routes": survey.routes(),
         "costs": survey.start.costs.profile.as_ref().map(|(profile, _)| profile),
         "notes": ([survey.changes(), warnings.clone(), survey.traffic(), survey.caveats()].concat())})
 }

@@ -1,6 +1,6 @@
 //! A survey as Markdown, for a pull request.
 
-use super::{Group, Survey, stages, story, words};
+use super::{Group, Survey, hops, stages, story, words};
 use render::markdown::{code, escaped, prose};
 use std::fmt::Write;
 
@@ -12,6 +12,14 @@ pub(crate) fn markdown(survey: &Survey<'_>) -> String {
         text.push('\n');
         let rows = stages::table(survey.stages());
         table(&mut text, rows.iter().map(|row| row.iter().map(|cell| escaped(cell)).collect()));
+        text.push('\n');
+    }
+    for route in survey.routes() {
+        let _ = write!(text, "**{}**\n\n", prose(&hops::sentence(&route)));
+        table(
+            &mut text,
+            hops::table(&route).iter().map(|row| row.iter().map(|cell| escaped(cell)).collect()),
+        );
         text.push('\n');
     }
     let warnings = survey.start.warnings.iter().map(|line| format!("**warning:** {}", prose(line)));

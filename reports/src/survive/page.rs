@@ -1,6 +1,6 @@
 //! A survey as one HTML file, which needs no network.
 
-use super::{Group, Survey, diagram, picture, stages, story, words};
+use super::{Group, Survey, diagram, hops, picture, stages, story, words};
 use render::markup::Markup;
 use std::collections::BTreeMap;
 use survive::answer::{Answer, Outcome};
@@ -49,6 +49,7 @@ pub(crate) fn html(survey: &Survey<'_>) -> String {
         if !survey.stages().is_empty() {
             body.element("div", &[("class", &"scroll")], |frame| stages::draw(frame, survey.stages()));
         }
+        survey.routes().iter().for_each(|one| route(body, one));
         body.leaf("h2", &[], survey.verdict());
         let findings = Vec::from_iter((1..).map(|rank| format!("finding-{rank}")).zip(survey.findings()));
         body.element("ol", &[], |list| {
@@ -94,6 +95,19 @@ pub(crate) fn html(survey: &Survey<'_>) -> String {
         list(body, "note", &survey.caveats());
         paragraph(body, "note", if survey.rollout.is_some() { REHEARSED } else { METHOD });
     })
+}
+
+/// The answer for one operation, and its hops.
+fn route(body: &mut Markup, route: &survive::hops::Route<'_>) {
+    body.element("p", &[], |line| line.leaf("b", &[], hops::sentence(route)));
+    body.element("div", &[("class", &"scroll")], |frame| {
+        frame.element("table", &[], |table| {
+            for (index, cells) in hops::table(route).iter().enumerate() {
+                let tag = if index == 0 { "th" } else { "td" };
+                table.element("tr", &[], |row| cells.iter().for_each(|cell| row.leaf(tag, &[], cell)));
+            }
+        });
+    });
 }
 
 /// The experiments with each operation, those that fail first.

@@ -1,6 +1,6 @@
 //! A survey for a terminal.
 
-use super::{Group, Survey, stages, story, words};
+use super::{Group, Survey, hops, stages, story, words};
 use render::terminal::Paint;
 use sim::text::harmless;
 use std::fmt::Write;
@@ -14,6 +14,7 @@ pub(crate) fn text(survey: &Survey<'_>, paint: Paint, is_verbose: bool) -> Strin
     if let Some((head, rows)) = aligned(&stages::table(survey.stages())).split_first() {
         let _ = write!(text, "{}\n{}\n\n", paint.strong(head), rows.join("\n"));
     }
+    routes(&mut text, survey, paint, is_verbose);
     let _ = write!(text, "{}\n{}\n", paint.strong(&survey.title()), survey.effort());
     let warnings = survey.start.warnings.iter().map(|line| paint.doubtful(&format!("warning: {line}")));
     lines(&mut text, "", warnings.chain(survey.traffic()).chain(survey.changes()));
@@ -59,6 +60,18 @@ pub(crate) fn text(survey: &Survey<'_>, paint: Paint, is_verbose: bool) -> Strin
         let _ = writeln!(text, "Ask one again: {} --only QUESTION", survey.again);
     }
     text
+}
+
+/// Answers for each operation. Only the first few get their table, unless it `is_verbose`.
+fn routes(text: &mut String, survey: &Survey<'_>, paint: Paint, is_verbose: bool) {
+    let all = survey.routes();
+    for (index, route) in all.iter().enumerate() {
+        let _ = writeln!(text, "{}", paint.strong(&hops::sentence(route)));
+        if is_verbose || index < super::STORIES_MOST {
+            lines(text, "  ", aligned(&hops::table(route)));
+        }
+    }
+    text.extend(all.first().map(|_| '\n'));
 }
 
 /// Tells the worst findings, and gives each other one line.

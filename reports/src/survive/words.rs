@@ -140,6 +140,10 @@ pub(super) fn traffic(plan: &Plan, start: &Start) -> Vec<String> {
         Vec::from_iter(start.requests.as_ref().map(|requests| format!("clients send {requests}")));
     let width = start.effects.iter().map(|(operation, _)| operation.chars().count()).max().unwrap_or(0);
     lines.extend(start.effects.iter().map(|(operation, effects)| format!("{operation:width$}  {effects}")));
+    lines.extend((!start.sources.is_empty()).then(|| {
+        let sources = sim::text::harmless(&start.sources.join(", "));
+        format!("these requests are from {sources}; `record --output hogwash.hurl` keeps them as a file")
+    }));
     if !setting(plan, "workload.pages").is_empty() && start.effects.is_empty() {
         let how = match survive::cluster::is_cluster(plan) {
             true => "the annotations `hogwash/workload.http-create` and `http-read` name one",

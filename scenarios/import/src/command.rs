@@ -28,7 +28,7 @@ pub(super) struct Adapted {
     pub(super) changes: Vec<String>,
 }
 
-fn is_install(command: &str) -> bool {
+pub(super) fn is_install(command: &str) -> bool {
     INSTALLS.iter().any(|start| format!("{command} ").starts_with(start)) || command == "yarn"
 }
 

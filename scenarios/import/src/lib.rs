@@ -12,6 +12,7 @@ mod command;
 mod compose;
 mod dockerfile;
 mod driven;
+mod examples;
 mod fields;
 mod files;
 mod kubernetes;
@@ -213,6 +214,7 @@ impl Project {
         services.iter_mut().filter(|_| is_change).for_each(change::use_update_config);
         services.iter_mut().for_each(|service| service.prepare(&outside, &mut notes));
         notes.extend(notes::differences(&services, &system.ignored));
+        notes.extend(services.iter().filter_map(Service::note_of_installs));
         services.iter().for_each(|service| service.note_env_file(&outside));
         let hidden = outside.hidden(&secrets::project_names(name.as_deref(), &whole));
         notes.iter_mut().for_each(|note| *note = printable(note, &hidden));
@@ -252,6 +254,11 @@ impl Project {
             () if self.pipeline.is_some() => Load::Messages,
             () => Load::Clients,
         }
+    }
+
+    /// A sentence for each service that installs packages at its start.
+    pub fn installs(&self) -> Vec<String> {
+        self.services.iter().filter_map(Service::note_of_installs).collect()
     }
 
     /// Whether all its services are known products, and none is the team's own.

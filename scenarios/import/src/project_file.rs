@@ -21,7 +21,7 @@ pub const RECORDING: &str = "hogwash.hurl";
 /// The value that `init` leaves where only a person can decide.
 pub const OPEN: &str = "CHOOSE";
 /// The keys of `[workload]` that name files or folders.
-pub(crate) const PATH_KEYS: [&str; 4] = ["description", "rules", "folder", "outside"];
+pub(crate) const PATH_KEYS: [&str; 5] = ["description", "examples", "rules", "folder", "outside"];
 
 /// By service and variable, the values of the team's files that test values replace.
 pub(crate) type Replaced = BTreeMap<(String, String), String>;

@@ -92,11 +92,13 @@ fn own_files(folder: &Path, depth: usize, such: &dyn Fn(&Path) -> bool) -> Vec<P
     own.flat_map(files).collect()
 }
 
-/// Those in YAML and JSON.
+/// Whether it is in YAML or JSON.
+fn is_data(path: &Path) -> bool {
+    matches!(path.extension().and_then(|end| end.to_str()), Some("yml" | "yaml" | "json"))
+}
+
 fn data_files(folder: &Path) -> Vec<PathBuf> {
-    own_files(folder, 0, &|path| {
-        matches!(path.extension().and_then(|end| end.to_str()), Some("yml" | "yaml" | "json"))
-    })
+    own_files(folder, 0, &is_data)
 }
 
 /// The one of `files` with the lowest `rank`; `None` for a tie.
@@ -164,16 +166,21 @@ pub(crate) fn dockerfiles(root: &Path) -> Vec<PathBuf> {
     own_files(root, 0, &|path| path.strip_prefix(root).is_ok_and(is_dockerfile))
 }
 
-/// The one OpenAPI description below `folder`, known by its content.
+/// Whether `file` below `folder` is an OpenAPI description, by its path and its content.
+pub(crate) fn is_description(folder: &Path, file: &Path) -> bool {
+    let path = file.strip_prefix(folder).unwrap_or(file).to_string_lossy().to_lowercase();
+    let text = || read_text(file).ok().filter(|text| text.contains("paths"));
+    let document = || yaml_serde::from_str::<yaml_serde::Value>(&text()?).ok();
+    is_data(file)
+        && (path.contains("api") || path.contains("swagger"))
+        && document()
+            .is_some_and(|all| all.get("openapi").or(all.get("swagger")).and(all.get("paths")).is_some())
+}
+
+/// The one such file below `folder`.
 pub(crate) fn description_below(folder: &Path) -> Option<PathBuf> {
     let mut files = data_files(folder);
-    files.retain(|file| {
-        let path = file.strip_prefix(folder).unwrap_or(file).to_string_lossy().to_lowercase();
-        let document = || yaml_serde::from_str::<yaml_serde::Value>(&read_text(file).ok()?).ok();
-        (path.contains("api") || path.contains("swagger"))
-            && document()
-                .is_some_and(|all| all.get("openapi").or(all.get("swagger")).and(all.get("paths")).is_some())
-    });
+    files.retain(|file| is_description(folder, file));
     // One description may be there as YAML and as JSON.
     files.dedup_by_key(|file| file.with_extension(""));
     best(files, |file| file.iter().count())

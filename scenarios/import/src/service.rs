@@ -1,6 +1,7 @@
 //! A [container](Container) as it runs on this host: with what its image adds, and without what only developers need.
 
 mod in_image;
+mod installs;
 mod mounts;
 mod script;
 
@@ -20,7 +21,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 /// The usual ports of SSH, mail, TLS and debuggers.
-const NOT_HTTP: [u16; 13] = [22, 25, 143, 465, 587, 993, 443, 8443, 2345, 5005, 5678, 9229, 9230];
+pub(super) const NOT_HTTP: [u16; 13] = [22, 25, 143, 465, 587, 993, 443, 8443, 2345, 5005, 5678, 9229, 9230];
 /// Each port that a survey tries costs a start.
 const OTHER_PORTS_MOST: usize = 4;
 

@@ -1,10 +1,10 @@
 //! What clients do: they use the service that users reach, and check the stores beside it.
 
-use super::Project;
 use super::files::{matching, read_text};
 use super::routes::Routes;
 use super::service::Service;
 use super::write::quoted;
+use super::{Project, examples};
 use programs::known_products::{Login, Product, Protocol, UrlOption};
 
 /// Words in the names of services that users reach, the likeliest first.
@@ -96,9 +96,7 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
         .filter(serves)
         .filter_map(|service| Store::of(service, &project.services))
         .collect();
-    let given = |key: &str| {
-        project.workload.iter().find(|(name, _)| name == key).map(|(_, value)| value.trim_matches('"'))
-    };
+    let given = |key: &str| given(project, key);
     let (named, named_port) = given("target").and_then(|target| named(project, target)).unzip();
     if project.pipeline.is_some() {
         crate::pipeline::Pipeline::workload().into_iter().for_each(|(name, value)| key(name, value, ""));
@@ -107,34 +105,7 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
         own.for_each(|(name, value)| key(name, value.clone(), ""));
         stores.clear();
     } else if let Some(front) = named.or_else(|| front(project)) {
-        let how =
-            "Clients visit pages. To judge writes, name a command that uses the application in `traffic`.";
-        key("client", quoted("web"), if given("traffic").is_none() { how } else { "" });
-        key("target", quoted(&front.role()), "");
-        key("port", named_port.flatten().or(front.ports.first().copied()).unwrap_or(80).to_string(), "");
-        let others = Vec::from_iter(front.other_ports().map(|port| port.to_string()));
-        if !others.is_empty() && given("port").is_none() && project.cluster.is_none() {
-            key("other-ports", quoted(&others.join(" ")), "");
-        }
-        if given("traffic").or(given("prepare")).is_some() {
-            key("folder", quoted("."), "");
-            published(front).into_iter().for_each(|ports| key("published", ports, ""));
-        }
-        if let Some(file) = description(project) {
-            key("description", quoted(&file), "In `survive`, clients send all its operations.");
-        } else if given("client").is_none_or(|client| client == "web")
-            && REQUESTS.iter().all(|key| given(key).is_none())
-            && let routes = routes(project, front)
-            && (routes.paths() != ["/"] || given("paths").is_some())
-        {
-            let how = "Clients try to write by these guesses from the sources.";
-            key("paths", quoted(&routes.paths().join(" ")), how);
-            key("fields", quoted(&routes.fields().join(" ")), "");
-        }
-        if project.cluster.is_some() {
-            let why = "Each request is that of another user, for whom the balancer chooses a pod.";
-            key("http-headers", quoted("connection: close"), why);
-        }
+        of_requests(project, front, named_port.flatten(), &mut key);
         stores.retain(|store| store.role != front.role());
     } else if let Some(first) = stores.iter().position(Store::can_be_target) {
         stores.remove(first).target_keys().into_iter().for_each(|(name, value)| key(name, value, ""));
@@ -158,6 +129,62 @@ pub(super) fn keys(project: &Project) -> Vec<(String, String, &'static str)> {
     keys
 }
 
+fn given<'a>(project: &'a Project, key: &str) -> Option<&'a str> {
+    project.workload.iter().find(|(name, _)| name == key).map(|(_, value)| value.trim_matches('"'))
+}
+
+/// Adds each `key` for users who send requests to `front`. Its `target` may have a `named_port`.
+fn of_requests(
+    project: &Project,
+    front: &Service,
+    named_port: Option<u16>,
+    key: &mut impl FnMut(&str, String, &'static str),
+) {
+    let given = |key: &str| given(project, key);
+    let how = "Clients visit pages. To judge writes, name a command that uses the application in `traffic`.";
+    key("client", quoted("web"), if given("traffic").is_none() { how } else { "" });
+    key("target", quoted(&front.role()), "");
+    let port = named_port.or(front.ports.first().copied()).unwrap_or(80);
+    key("port", port.to_string(), "");
+    let others = Vec::from_iter(front.other_ports().map(|port| port.to_string()));
+    if !others.is_empty() && given("port").is_none() && project.cluster.is_none() {
+        key("other-ports", quoted(&others.join(" ")), "");
+    }
+    let (description, has_command) = (description(project), given("traffic").or(given("prepare")).is_some());
+    let examples =
+        if project.names_requests() { Vec::new() } else { examples::files(project, description.as_deref()) };
+    let [own, others] =
+        examples::published(project, front, port, named_port.is_some() || given("port").is_some());
+    if has_command {
+        key("folder", quoted("."), "");
+    }
+    if !others.is_empty() || !own.is_empty() && (has_command || !examples.is_empty()) {
+        key("published", quoted(&[own, others].concat().join(" ")), "");
+    }
+    if !examples.is_empty() {
+        key(
+            "examples",
+            quoted(&examples.join("\n")),
+            "In `survive`, clients try the requests that these files show.",
+        );
+    }
+    if let Some(file) = description {
+        key("description", quoted(&file), "In `survive`, clients send all its operations.");
+    } else if given("client").is_none_or(|client| client == "web")
+        && !project.names_requests()
+        && let routes = routes(project, front)
+        && (routes.paths() != ["/"] || given("paths").is_some())
+    {
+        let how = "Clients try to write by these guesses from the sources.";
+        key("paths", quoted(&routes.paths().join(" ")), how);
+        key("fields", quoted(&routes.fields().join(" ")), "");
+    }
+    if project.cluster.is_some() {
+        let why = "Each request is that of another user, for whom the balancer chooses a pod.";
+        key("http-headers", quoted("connection: close"), why);
+    }
+}
+
 /// The routes in the sources of `front`, or of the services behind it if it is a proxy.
 fn routes(project: &Project, front: &Service) -> Routes {
     let own = project.services.iter().filter(|service| {
@@ -166,12 +193,6 @@ fn routes(project: &Project, front: &Service) -> Routes {
     let mut routes = Routes::of(&own.flat_map(Service::sources).collect::<Vec<_>>());
     configurations(front).iter().for_each(|text| routes.add_locations(text));
     routes
-}
-
-/// The ports at which the host reaches `front`, if the file fixes any.
-fn published(front: &Service) -> Option<String> {
-    let ports = Vec::from_iter(front.outer_ports.iter().map(|one| one.host.to_string()));
-    (!ports.is_empty()).then(|| quoted(&ports.join(" ")))
 }
 
 /// The project's one OpenAPI description, relative to the compose file. Of several, none is taken: the service may serve its own.

@@ -17,6 +17,9 @@ pub(crate) const LEARNED: &str = "workload.learned";
 pub(crate) struct Lesson {
     /// The operations of the OpenAPI description that work.
     pub(crate) api: Option<Api>,
+    /// The other requests of the repository that work.
+    #[serde(default, skip_serializing_if = "Collected::is_empty")]
+    pub(crate) collected: Collected,
     /// The number of rows by table, after a start at which one replica came first.
     pub(crate) start: BTreeMap<String, usize>,
     pub(crate) steady: Steady,
@@ -44,6 +47,36 @@ impl Lesson {
     pub(crate) fn teach(&self, plan: &mut sim::plan::Plan) {
         plan.settings.insert(LEARNED.to_owned(), serde_json::to_string(self).expect("its keys are texts"));
     }
+}
+
+/// The requests that a repository shows, beside the description of its front. A port is a published one; `None` is the front.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Collected {
+    pub(crate) apis: Vec<(Option<u16>, Api)>,
+    pub(crate) leads: Vec<Lead>,
+    /// The files and pages that those with an effect are from.
+    pub(crate) sources: Vec<String>,
+}
+
+impl Collected {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.apis.is_empty() && self.leads.is_empty()
+    }
+}
+
+/// Where a request is shown, and the ports that may serve it.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Lead {
+    pub(crate) origin: Origin,
+    pub(crate) ports: Vec<Option<u16>>,
+}
+
+/// Each `index` counts the requests of its file or page.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(untagged)]
+pub(crate) enum Origin {
+    Example { file: usize, index: usize },
+    Form { page: String, index: usize },
 }
 
 /// Where a race has failed, or which poison has done harm.

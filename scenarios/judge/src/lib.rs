@@ -13,6 +13,7 @@
 #![cfg(not(live))]
 
 mod aftermath;
+mod branch;
 pub mod change;
 mod clock;
 mod command;
@@ -36,6 +37,7 @@ mod scripts;
 mod secrets;
 mod service;
 mod settings;
+mod shown;
 mod stores;
 pub mod strain;
 mod study;
@@ -61,12 +63,13 @@ pub use scripts::matching;
 use serde::Serialize;
 use settings::setting;
 pub use settings::{COMPARED, RUN_NS, START_DATE, accepted_by, recording_variables};
+pub use shown::shows_requests;
 use sim::history::Fact;
 use sim::plan::Plan;
 use sim::stack::{Client, Deployment, Task};
 use std::sync::Arc;
 pub use stores::files::ROLE as DISK;
-pub use study::{Experiment, Footprint, Repeat, Study, Syncs, Topic};
+pub use study::{Experiment, Footprint, Hop, Repeat, Study, Syncs, Topic};
 
 /// Whether `plan` names a command or a file with requests.
 pub fn has_recording(plan: &Plan) -> bool {
@@ -80,12 +83,13 @@ pub fn has_only_commands(plan: &Plan) -> bool {
         && scripts::have_only_commands(setting(plan, settings::DESCRIPTION))
 }
 
-/// The Hurl files of `plan` and their uploads; none if one can't be used.
+/// The Hurl files of `plan`, its files with examples, and their uploads; no Hurl file if one can't be used.
 pub fn recording_files(plan: &Plan) -> Vec<std::path::PathBuf> {
     scripts::read(setting(plan, settings::DESCRIPTION))
         .into_iter()
         .flatten()
         .flat_map(|script| script.files)
+        .chain(shown::files(setting(plan, settings::EXAMPLES)).iter().flat_map(shown::Shown::paths))
         .collect()
 }
 
@@ -275,8 +279,7 @@ async fn work(
     } else if let Some(interruption) = orders.command.sole_id().and_then(Interruption::of_first_start) {
         interruption.at_first_start(deployment, orders.lesson, shell).await;
     } else {
-        let api = orders.lesson.api.clone();
-        let lab = Lab::open(deployment, api, orders.command.starts_at_once(), ready, shell).await;
+        let lab = Lab::open(deployment, &orders.lesson, orders.command.starts_at_once(), ready, shell).await;
         if lab.is_ok()
             && let Some(settings) = linux::branch::point().await
         {

@@ -1,6 +1,7 @@
 //! The running application: sends it requests, and sees their steps and all that they change.
 
 pub(crate) mod brisk;
+mod collect;
 mod command;
 mod disks;
 pub(crate) mod exchange;
@@ -8,6 +9,7 @@ mod expiring;
 pub(crate) mod front;
 pub(crate) mod idle;
 pub(crate) mod jobs;
+mod late;
 mod new_ids;
 pub(crate) mod operations;
 pub(crate) mod recorder;
@@ -58,11 +60,21 @@ pub enum Failure {
     Unusable(String),
     /// The application accepts no login or no write of its description.
     Refused(String),
+    /// No description is served, and no request that the repository shows has an effect.
+    NoWork {
+        /// What came of each write.
+        refusals: Vec<String>,
+        /// What wasn't sent.
+        notes: Vec<String>,
+    },
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str(match self {
+            Self::NoWork { refusals, .. } => {
+                refusals.last().map_or("no request that the repository shows has an effect", String::as_str)
+            }
             Self::NoDescription => {
                 "the service serves no OpenAPI description: name a file in `workload.description`"
             }

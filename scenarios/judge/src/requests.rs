@@ -1,6 +1,7 @@
 //! Recorded requests: their words, their secrets, and the few ways in which experiments change them.
 
 pub(crate) mod damage;
+pub(crate) mod examples;
 mod graphql;
 pub(crate) mod html;
 pub(crate) mod hurl;

@@ -15,6 +15,8 @@ use users::{Account, Api};
 pub(crate) const TRAFFIC: &str = "workload.traffic";
 pub(crate) const PREPARE: &str = "workload.prepare";
 pub(crate) const DESCRIPTION: &str = "workload.description";
+pub(crate) const EXAMPLES: &str = "workload.examples";
+pub(crate) const WITHIN: &str = "workload.effects-within";
 pub(crate) const CHANGE: &str = "workload.change";
 /// The setting with the date at which all clocks start.
 pub const START_DATE: &str = "workload.start-date";
@@ -32,7 +34,7 @@ pub(crate) enum Source<'a> {
     Archive,
     /// Hurl files.
     Script,
-    /// An OpenAPI description: a file, or the one that the application serves.
+    /// An OpenAPI description, which is a file or is served, and what else the repository shows.
     Description,
 }
 
@@ -94,9 +96,18 @@ pub(crate) fn published(deployment: &Deployment) -> impl Iterator<Item = u16> {
     deployment.setting("workload.published").split_whitespace().filter_map(|port| port.parse().ok())
 }
 
+/// The ports of `localhost` that lead elsewhere, each with its role and the port there.
+pub(crate) fn published_by_others(deployment: &Deployment) -> impl Iterator<Item = (u16, &str, u16)> {
+    deployment.setting("workload.published").split_whitespace().filter_map(|word| {
+        let (outer, (role, port)) =
+            word.split_once('=').and_then(|(outer, rest)| Some((outer, rest.split_once(':')?)))?;
+        Some((outer.parse().ok()?, role, port.parse().ok()?))
+    })
+}
+
 /// How long after a fault an effect may be missing.
 pub(crate) fn within(deployment: &Deployment) -> Duration {
-    deployment.duration("workload.effects-within")
+    deployment.duration(WITHIN)
 }
 
 /// The team's Hurl files.

@@ -21,6 +21,9 @@ pub struct Study {
     /// The roles that work for those requests. One may call nobody, and share a volume instead.
     #[serde(default)]
     pub working: Vec<String>,
+    /// The files and pages of the repository from which hogwash has taken requests.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<String>,
     /// What isn't judged, and why.
     pub notes: Vec<String>,
     /// What each operation leads to, as a file that a team can keep.
@@ -134,6 +137,25 @@ pub struct Topic {
     pub operation: String,
     /// What is done to that, in words.
     pub what: String,
+    /// Set if that is a fault at one of its hops.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hop: Option<Hop>,
+}
+
+/// A step by which the work of an operation moves on, such as a commit, a message or the taking of a job.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct Hop {
+    /// Its place among the operation's steps.
+    pub position: usize,
+    /// The role that takes it.
+    pub from: String,
+    /// The role that it calls.
+    pub to: String,
+    /// Such as `INSERT orders`.
+    pub words: String,
+    /// Whether the operation leaves work for after its answer.
+    pub has_job: bool,
 }
 
 /// Some schedules or one fault, for one or two operations.
@@ -190,7 +212,7 @@ impl Experiment {
     /// One that does `what` to `operation`.
     pub(crate) fn with(operation: &str, id: Id<'_>, what: &str) -> Self {
         Self {
-            topic: Some(Topic { operation: operation.to_owned(), what: what.to_owned() }),
+            topic: Some(Topic { operation: operation.to_owned(), what: what.to_owned(), hop: None }),
             ..Self::new(id.of(operation), format!("{operation}: {what}"))
         }
     }

@@ -21,6 +21,29 @@ pub struct Timelines {
     pub other_schedules: Option<OtherSchedules>,
 }
 
+/// How long accepted work was waited for after a fault, if it wasn't done in the usual time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub struct Late {
+    /// Whether it was done in the end.
+    pub is_done: bool,
+    /// The time by the system's clocks.
+    pub after: std::time::Duration,
+    /// Whether these were set ahead for a part of it, so that it may have taken less.
+    pub has_skipped: bool,
+}
+
+impl Late {
+    /// That in the JSON of a [comparison](sim::history::Fact::Compare).
+    pub fn of_json(json: &str) -> Option<Self> {
+        #[derive(Deserialize)]
+        struct Whole {
+            late: Option<Late>,
+        }
+        serde_json::from_str::<Whole>(json).ok()?.late
+    }
+}
+
 /// The schedules of a race that do other harm than its worst one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

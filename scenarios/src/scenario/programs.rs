@@ -19,8 +19,9 @@ const WORKLOAD: &str = "workload.";
 const NAME_ROLES: [&str; 2] = ["workload.target", "workload.replicas"];
 /// Settings of the clients that name a file.
 const OF_FILES: [&str; 2] = ["workload.rules", "workload.folder"];
-/// The one that may name several, one a line.
+/// Those that may name several, one a line.
 const DESCRIPTION: &str = "workload.description";
+const EXAMPLES: &str = "workload.examples";
 /// The key of files that a program finds elsewhere.
 const VOLUMES: &str = "volumes";
 /// The keys of the role that stands in for outside services.
@@ -70,7 +71,8 @@ pub(super) fn checked(section: &Section<'_>, key: &str, setting: &Setting) -> Op
     let text = match value.get_ref() {
         DeValue::Table(table) => assignments(table),
         DeValue::Array(items)
-            if [DESCRIPTION, ALLOW_PANICS, invariants::accepted::SETTING].contains(&setting.name) =>
+            if [DESCRIPTION, EXAMPLES, ALLOW_PANICS, invariants::accepted::SETTING]
+                .contains(&setting.name) =>
         {
             items
                 .iter()
@@ -105,7 +107,7 @@ pub(super) fn of_file(setting: &Setting, text: String, log: &Log) -> String {
         FILES | ANSWERS => log.path_of(&text),
         crate::setting::COSTS if text != crate::setting::NONE => log.path_of(&text),
         name if OF_FILES.contains(&name) && !text.is_empty() => log.path_of(&text),
-        DESCRIPTION => Vec::from_iter(text.lines().map(|path| log.path_of(path))).join("\n"),
+        DESCRIPTION | EXAMPLES => Vec::from_iter(text.lines().map(|path| log.path_of(path))).join("\n"),
         IMAGE => {
             // Not any folder: sources are often in one that is called like their image.
             let path = log.path_of(&text);

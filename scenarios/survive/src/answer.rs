@@ -7,13 +7,14 @@ pub use capacity::Capacity;
 pub(crate) use capacity::rough;
 
 use super::SECOND_NS;
-use super::cause::Symptom;
+use super::cause::{Cause, Risk, Symptom};
 pub use super::logs::Logged;
-use super::question::Question;
-use super::roles::Link;
+use super::question::{Kind, Question};
+use super::roles::{Link, Role};
 use invariants::effects::{Damage, Total};
 use invariants::outcomes::{Difference, Reason, Setup, Severity};
 use invariants::release::Release;
+use judge::timeline::Late;
 use serde::{Deserialize, Serialize};
 use sim::text::{counted, length};
 use std::collections::BTreeMap;
@@ -213,6 +214,12 @@ pub struct Answer {
     pub has_stand_ins: bool,
     /// The number of acknowledged requests whose effects were all there, if they were looked for and none is wrong.
     pub effects: Option<u64>,
+    /// How long its work was waited for, if that wasn't done in the usual time.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub late: Option<Late>,
+    /// Whether it only warns, since a service with one replica can't avoid its outage.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_unavoidable: bool,
     /// Confirmed writes that are gone, by store.
     pub lost: BTreeMap<String, usize>,
     /// For how long reads returned an old value, by store.
@@ -356,6 +363,7 @@ impl Answer {
     /// That of its worst failure; `None` unless it has failed, or isn't judged.
     pub fn severity(&self) -> Option<Severity> {
         match self.outcome {
+            Outcome::Failed if self.is_unavoidable => Some(Severity::Low),
             Outcome::Failed => {
                 let of_symptoms = self.symptoms.iter().map(|symptom| symptom.cause.severity());
                 Some(
@@ -370,6 +378,19 @@ impl Answer {
             Outcome::NotJudged => Some(Severity::NotJudged),
             _ => None,
         }
+    }
+
+    /// Lets it only warn if all that fails is an outage while the one replica of a service is away.
+    pub fn spare_one_replica(&mut self, roles: &[Role]) {
+        let is_single =
+            self.roles.iter().all(|name| roles.iter().any(|role| role.name == *name && role.replicas == 1));
+        let is_stop = released::id(self).is_some_and(|id| id.kind == Kind::Stop);
+        self.is_unavoidable = self.has_failed()
+            && self.broken.iter().all(|broken| is_stop && is_single && broken.is_outage)
+            && self
+                .symptoms
+                .iter()
+                .all(|one| matches!(one.cause, Cause::Cluster { risk: Risk::OneReplica, .. }));
     }
 
     /// Whether the system doesn't survive the question.
@@ -406,7 +427,10 @@ impl Answer {
             }
             None if self.is_aftermath && self.effects.is_some() => "no lasting harm".to_owned(),
             None if self.effects == Some(0) => "all or nothing".to_owned(),
-            None if self.effects.is_some() => "exactly once".to_owned(),
+            None if self.effects.is_some() => {
+                "exactly once".to_owned()
+                    + &self.late.map(|late| format!(", {}", late_words(late))).unwrap_or_default()
+            }
             None if self.kept.is_empty() => NOT_CHECKED.to_owned(),
             None if self.is_all_checked => "kept".to_owned(),
             None if self.kept.iter().all(|store| self.probed.contains(store)) => {
@@ -479,6 +503,22 @@ impl Answer {
                 format!("{}, {back}{}", self.data(), outage.unwrap_or_default())
             }
             (_, None) => format!("{data}{}, {back}{}", self.data(), outage.unwrap_or_default()),
+        }
+    }
+}
+
+/// Such as `done after 5 min`.
+pub fn late_words(Late { is_done, after, has_skipped }: Late) -> String {
+    let time = match (after.as_secs() + 30) / 60 {
+        minutes @ ..120 => format!("{minutes} min"),
+        minutes => format!("{} h", (minutes + 30) / 60),
+    };
+    match (is_done, has_skipped) {
+        (true, false) => format!("done after {time}"),
+        (true, true) => format!("done after at most {time}"),
+        (false, false) => format!("still not done after {time}"),
+        (false, true) => {
+            format!("still not done after {time}, for a part of which the clocks were set ahead")
         }
     }
 }

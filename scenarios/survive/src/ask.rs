@@ -120,8 +120,9 @@ impl Strategy for Asking<'_, '_> {
 impl System<'_> {
     /// Those of the `experiments` that come even before the start of a steady load. Others follow in a later call of [`Self::ask`].
     pub fn leading(&self, experiments: &[Question]) -> Vec<Question> {
-        let first = order::leading(experiments).into_iter().take(1);
-        let first = Vec::from_iter(first.map(|index| experiments[index].clone()));
+        let poison = order::leading(experiments).into_iter().take(1).map(|index| &experiments[index]);
+        let first =
+            Vec::from_iter(experiments.iter().filter(|one| one.is_about_job()).chain(poison).cloned());
         self.studied.has_more.store(!first.is_empty(), Ordering::Relaxed);
         first
     }

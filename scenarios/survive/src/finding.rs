@@ -18,6 +18,8 @@ const EVIDENCE_MOST: usize = 4;
 /// Number of further lines of logs.
 const QUOTES_MOST: usize = 2;
 
+const ONE_REPLICA: &str = "with one replica, some requests fail whenever it is away, so `test` only warns; `survive` fails for this";
+
 /// One cause of failure.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Finding<'a> {
@@ -70,7 +72,21 @@ impl<'a> Sign<'a> {
     }
 
     fn severity(&self) -> Severity {
-        self.broken.map_or_else(|| self.symptom.cause.severity(), Broken::severity)
+        let own = self.broken.map_or_else(|| self.symptom.cause.severity(), Broken::severity);
+        if self.answer.is_unavoidable { Severity::Low } else { own }
+    }
+
+    /// If a fault at a hop has lost or doubled a job: the role that held it then, and the place of that hop.
+    fn holder(&self) -> Option<(usize, &'a str)> {
+        let hop = self.answer.topic.as_ref()?.hop.as_ref().filter(|hop| hop.has_job)?;
+        matches!(self.damage()?.0, Damage::Lost | Damage::HalfDone | Damage::DoneTwice).then_some(())?;
+        Some(if self.hits_carrier() { (usize::MAX, &hop.to) } else { (hop.position, &hop.from) })
+    }
+
+    /// Whether its fault hits the store or broker that has taken the work, and not the program that sends it.
+    fn hits_carrier(&self) -> bool {
+        released::id(self.answer)
+            .is_some_and(|id| matches!(id.kind, Kind::CalleeCrashes | Kind::PowerLossAtStep))
     }
 
     fn class(&self) -> Class {
@@ -157,7 +173,9 @@ impl<'a> Sign<'a> {
         let fault = topic.map_or(question.as_str(), |(_, what)| what);
         let step = self.broken.map(|broken| broken.step.as_str()).filter(|step| !step.is_empty());
         // A write that is lost as a whole is the fault of its step, whatever hits that.
-        let is_by_step = *damage == Damage::Lost && step.is_some();
+        let is_by_step = *damage == Damage::Lost
+            && step.is_some()
+            && released::id(self.answer).is_none_or(|id| id.kind != Kind::CalleeCrashes);
         (!is_aimed || !roles.is_empty() && !is_by_step).then_some(fault).or(step).map(|cause| {
             (
                 *damage,
@@ -201,6 +219,26 @@ fn explains(one: &[Sign<'_>], other: &[Sign<'_>]) -> bool {
     other.iter().all(|theirs| one.iter().any(|own| own.explains(theirs)))
 }
 
+/// Divides the signs of one damage by the role that held the work, since each needs a cure of its own. The first role keeps the key.
+fn by_holder(signs: Vec<Sign<'_>>) -> Vec<Vec<Sign<'_>>> {
+    let mut holders: Vec<&str> = Vec::new();
+    for (_, role) in BTreeSet::from_iter(signs.iter().filter_map(Sign::holder)) {
+        holders.extend((!holders.contains(&role)).then_some(role));
+    }
+    let mut groups = Vec::from_iter((0..holders.len().max(1)).map(|_| Vec::new()));
+    for mut sign in signs {
+        // A fault under load names the role that it hits.
+        let role = sign.holder().map(|(_, role)| role).or(sign.answer.roles.first().map(String::as_str));
+        let at = holders.iter().position(|own| Some(*own) == role).unwrap_or(0);
+        if at > 0 {
+            sign.symptom.cause =
+                Cause::Law { cause: format!("{}:{}", sign.symptom.cause.key(), holders[at]) };
+        }
+        groups[at].push(sign);
+    }
+    groups
+}
+
 /// The findings of `answers`, ranked. The answers may be to any questions.
 pub fn findings(answers: &[Answer]) -> Vec<Finding<'_>> {
     let mut groups: Vec<Vec<Sign<'_>>> = Vec::new();
@@ -211,7 +249,7 @@ pub fn findings(answers: &[Answer]) -> Vec<Finding<'_>> {
         }
     }
     let mut causes: Vec<Vec<Sign<'_>>> = Vec::new();
-    for group in groups {
+    for group in groups.into_iter().flat_map(by_holder) {
         let own = harms(&group);
         // One step that all operations take, such as noting the time of a change, mustn't join their other bugs.
         let is_same = |known: &&mut Vec<Sign<'_>>| {
@@ -335,6 +373,7 @@ fn finding(mut signs: Vec<Sign<'_>>) -> (Finding<'_>, Option<Damage>) {
     };
     let (mut story, damage) =
         (first.story().cloned().or_else(under_load), first.damage().map(|(damage, _)| *damage));
+    evidence.extend(first.answer.is_unavoidable.then(|| ONE_REPLICA.to_owned()));
     quote_logs(first.answer, &mut evidence, story.as_mut());
     let (severity, broken, extent) = (first.severity(), first.broken, extent(first));
     (

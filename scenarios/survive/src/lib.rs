@@ -25,6 +25,7 @@ pub mod usage;
 pub mod answer;
 pub mod cause;
 pub mod finding;
+pub mod hops;
 pub mod journal;
 pub mod question;
 pub mod story;

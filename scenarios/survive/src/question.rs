@@ -124,6 +124,11 @@ impl Question {
         self.kind.spec().mode != Mode::Load
     }
 
+    /// Whether its fault hits work that a request leaves for later.
+    pub(crate) fn is_about_job(&self) -> bool {
+        self.topic.as_ref().and_then(|topic| topic.hop.as_ref()).is_some_and(|hop| hop.has_job)
+    }
+
     /// Whether it is an experiment whose cause stays, such as poison.
     pub fn is_lasting(&self) -> bool {
         self.kind.spec().isolation != Isolation::Passing

@@ -270,7 +270,7 @@ fn report_in(watching: &Watching) -> Result<Report, String> {
     match watching.replies.last() {
         Some(Reply::Report(report)) => Ok(Report::clone(report)),
         // The start has run all the same.
-        Some(Reply::Failure(Failure::NoDescription)) => Ok(Report::default()),
+        Some(Reply::Failure(Failure::NoDescription | Failure::NoWork { .. })) => Ok(Report::default()),
         Some(Reply::Failure(why)) => Err(why.to_string()),
         _ => Err(watching.all().error.unwrap_or_else(|| "it has ended before the last request".to_owned())),
     }

@@ -41,6 +41,11 @@ const START_NS: u64 = 90 * SECOND_NS;
 /// The settings with guesses that clients try out, the boldest first.
 const GUESSES: [&str; 2] = ["workload.fields", "workload.paths"];
 
+/// What to do if no work is accepted.
+pub const NO_WORK: &str = "no work is accepted. hogwash follows work from a producer, a request or a timer: add the service that \
+    produces your messages; show a request with `curl` in the README, or name a Hurl file in `description`; or start a timer's \
+    command with `# @run` in such a file. `pages` says that reads are enough";
+
 /// A system that serves.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", default)]
@@ -51,7 +56,16 @@ pub struct Start {
     pub requests: Option<String>,
     /// Each operation that writes and what it leads to, if clients have learned the application.
     pub effects: Vec<(String, String)>,
-    /// The same as a file that a team can keep.
+    /// The files and pages of the repository from which hogwash has taken requests.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub sources: Vec<String>,
+    /// The usual questions about the hops of those operations.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub gaps: Vec<crate::hops::Gap>,
+    /// If no work is accepted, and clients only read: what came of each write that the repository shows.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub refusals: Vec<String>,
+    /// The effects as a file that a team can keep.
     pub rules: Option<String>,
     /// What can be tried with recorded requests.
     #[serde(skip)]
@@ -185,6 +199,13 @@ impl System<'_> {
                 }
                 Learning::Down(why) => {
                     start.warnings.insert(0, format!("the application's requests aren't judged: {why}"))
+                }
+                Learning::NoWork(refusals, notes) => {
+                    start.warnings.splice(..0, notes.iter().chain(refusals).cloned());
+                    // Guesses from the sources may have found a write.
+                    if !setting(&self.plan, "workload.pages").is_empty() {
+                        start.refusals.clone_from(refusals);
+                    }
                 }
                 Learning::Skipped | Learning::Cut(..) | Learning::Failed(_) => {}
             }

@@ -207,7 +207,8 @@ impl Story {
             return lasting::story(comparison, verdict, trail, question).with_calls(&timelines.timeline);
         }
         let parts = expected::wrong_parts(verdict);
-        let teller = steps::Teller::new(comparison, &parts);
+        let teller =
+            steps::Teller::new(comparison, &parts, matches!(verdict.damage, Damage::Lost | Damage::HalfDone));
         let events = [&timelines.timeline[..], &timelines.serial_timeline].concat();
         let named = |line: &str| steps::with_meanings(line, events.iter());
         let (steps, reference) = teller.both(timelines);

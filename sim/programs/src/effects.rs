@@ -45,6 +45,10 @@ pub const SETTINGS: &[Setting] = &[
         "for `app`: Hurl files (one, a folder, a pattern or a list), a HAR file or an OpenAPI description, relative to the scenario; empty: the description that the service serves",
     ),
     text(
+        "workload.examples",
+        "for `app`: files whose requests are tried unless there is a recording: documents and scripts with `curl`, `.http` files and OpenAPI descriptions",
+    ),
+    text(
         RULES,
         "for `app`: a file with rules that replace the learned ones of the operations that they name, as `survive --rules` writes them",
     ),
@@ -150,7 +154,7 @@ pub const SETTINGS: &[Setting] = &[
     text(FOLDER, "for `app`: the folder in which `traffic` and `prepare` run, relative to the scenario"),
     text(
         "workload.published",
-        "for `app`: the ports of `localhost` at which `traffic` and `prepare` reach the service, beside its own",
+        "for `app`: the ports of `localhost` at which `traffic` and `prepare` reach the service, beside its own; one such as `4002=history:8000` leads all requests to another",
     ),
 ];
 

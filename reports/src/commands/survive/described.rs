@@ -27,6 +27,8 @@ pub(super) struct Described {
     pub(super) file: Option<PathBuf>,
     /// The services whose Dockerfiles install something that `--build` hasn't.
     pub(super) unbuilt: Vec<String>,
+    /// A sentence for each service that installs packages at its start.
+    pub(super) installs: Vec<String>,
     /// Whether hogwash itself looks for its requests.
     pub(super) lacks_smoke_test: bool,
     /// The flags that would let more of it run.
@@ -164,13 +166,13 @@ pub(super) fn described_as(
     let (mut notes, mut unbuilt, mut missing_application) = (Vec::new(), Vec::new(), None);
     let (mut skipped, mut declared) = (BTreeMap::new(), Declared::of_scenario(path));
     let (mut is_guessed, mut file) = (false, path.to_owned());
-    let mut flags = Vec::new();
+    let (mut flags, mut installs) = (Vec::new(), Vec::new());
     let (mut lacks_smoke_test, mut is_aimed) = (false, false);
     let is_imported = import::is_compose(path) || import::is_kubernetes(path);
     let scenario = if is_imported {
         let project;
         (project, unbuilt) = built(program, arguments, change)?;
-        flags = missing_flags(program, arguments, &project);
+        (flags, installs) = (missing_flags(program, arguments, &project), project.installs());
         lacks_smoke_test =
             !project.names_requests() && arguments.set.iter().all(|(key, _)| key != "workload.description");
         is_aimed = project.is_aimed(&arguments.set);
@@ -218,6 +220,7 @@ pub(super) fn described_as(
         declared,
         file: file.exists().then_some(file),
         unbuilt,
+        installs,
         lacks_smoke_test,
         flags,
         skipped,

@@ -152,10 +152,10 @@ pub(super) fn of_start(error: anyhow::Error) -> anyhow::Error {
 fn not_served(
     program: &Program,
     failure: &Failure,
-    Described { unbuilt, skipped, flags, .. }: &Described,
+    Described { unbuilt, skipped, flags, installs, .. }: &Described,
 ) -> Exit {
     eprintln!("error: the system doesn't work, even without faults");
-    failure.reasons.iter().for_each(|reason| eprintln!("  {reason}"));
+    installs.iter().chain(&failure.reasons).for_each(|reason| eprintln!("  {reason}"));
     // A build may install them, and no package has a word of another shell, such as `[[`.
     for name in
         failure.missing.iter().filter(|name| unbuilt.is_empty() && name.starts_with(char::is_alphanumeric))

@@ -17,6 +17,7 @@ use super::{
     Answer, Change, Finding, Harm, Kind, News, Question, StageKind, Unit, Update, Users, Version, filters,
     folders, tell,
 };
+use crate::lesson::Collected;
 use crate::observe::{Failure, Shell};
 use crate::settings;
 use Version::{New, Old};
@@ -38,7 +39,7 @@ pub(super) async fn record(
     let rig = &mut examiner.rig;
     rig.traffic.borrow_mut().begin();
     rig.resume(start, &[]).await.map_err(|down| String::from(down) + FAILS_AT_RESTART)?;
-    let recording = rig.application.record(shell, None).await;
+    let recording = rig.application.record(shell, None, Collected::default()).await;
     let is_optional = rig.change.lacks_smoke_test && start.version == Old;
     let is_guessed = match &recording {
         Err(Failure::NoDescription) => true,
@@ -398,7 +399,7 @@ async fn run_test(
     old: &Script,
 ) -> Result<Option<Rc<Script>>, String> {
     rig.resume(disks, &[]).await?;
-    match rig.application.record(shell, old.api.clone()).await {
+    match rig.application.record(shell, old.api.clone(), Collected::default()).await {
         Ok(recording) => Ok(Some(Script::new(recording, rig.change.has_dump).into())),
         Err(Failure::NoDescription) => Ok(None),
         Err(failure) => Err(failure.to_string()),

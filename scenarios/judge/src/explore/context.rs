@@ -12,6 +12,7 @@ use invariants::outcomes::{
     Change, Comparison, Context, Difference, Disturbance, Entry, KEY, Mismatch, Outcome, Reason, Reference,
     Request, Sequel, Setup, Trial,
 };
+use invariants::release::Release;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
@@ -157,6 +158,7 @@ impl Scene<'_> {
             sources: self.reads.iter().map(source).collect(),
             operations: names.iter().map(ToString::to_string).collect(),
             keyed: parts_with(&trial, is_keyed),
+            of_jobs: self.of_jobs(),
             masked: parts_with(&trial, has_secret),
             ..Context::default()
         };
@@ -164,7 +166,9 @@ impl Scene<'_> {
             state: lab.states.describe(&operations.exchanges, &self.state),
             requests: self.actors.iter().map(Actor::described).collect(),
             is_new_check: self.is_new_check,
-            since: None,
+            since: (0..self.actors.len())
+                .any(|actor| self.recorded(actor).label.is_collected)
+                .then_some(Release::V0_12),
             ..Setup::default()
         };
         if disturbance == Disturbance::Race {
@@ -182,6 +186,16 @@ impl Scene<'_> {
             setup,
             ..Comparison::new(operation, disturbance, trial)
         }
+    }
+
+    /// See [`Context::of_jobs`].
+    fn of_jobs(&self) -> BTreeSet<String> {
+        let (recorded, operations) = (self.recorded(0), &self.lab.operations);
+        let awaited = recorded.path.iter().filter(|step| step.is_write && !step.is_background);
+        let own = BTreeSet::from_iter(awaited.flat_map(|step| operations.targets(step)));
+        let parts =
+            recorded.entries.iter().chain(&recorded.expiring).map(|entry| entry.part.name().to_owned());
+        parts.filter(|name| recorded.has_job() && !own.contains(name)).collect()
     }
 
     /// The tables that any request like `read` queries. One may have found all in a cache.

@@ -8,7 +8,6 @@ use super::scene::{APART, Actor, Order, Scene};
 use crate::observe::recorder::Attempt;
 use crate::observe::step::Step;
 use invariants::outcomes::{Change, Entry, Outcome, Part};
-use linux::branch::{Side, fork};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use sim::time::sleep;
@@ -25,13 +24,7 @@ pub(super) struct Remembered {
 pub(super) async fn in_branch<T: Serialize + DeserializeOwned>(
     work: impl Future<Output = Result<T, Skip>>,
 ) -> Result<T, Skip> {
-    let failed = |why: &dyn ToString| Skip::NeedsFreshRun(why.to_string());
-    match fork().await.map_err(|why| failed(&why))? {
-        Side::Branch(branch) => branch.end(&serde_json::to_vec(&work.await).expect("its keys are texts")),
-        Side::Trunk(result) => {
-            serde_json::from_slice(&result.map_err(|why| failed(&why))?).map_err(|why| failed(&why))?
-        }
-    }
+    crate::branch::in_branch(work).await.map_err(Skip::NeedsFreshRun)?
 }
 
 impl Scene<'_> {

@@ -41,6 +41,7 @@ impl Lab {
             .or_else(|| path.iter().rposition(|step| step.is_lasting && !step.is_background))
             .ok_or_else(missed)?;
         let processes = Vec::from_iter(self.striker().nodes().map(|node| (node, control::process(node))));
+        let struck = now();
         let (answer, earlier) = self.hit(&scene, &path, at, fault).await?.ok_or_else(missed)?;
         let story = format!("{}, and the request gets {}", fault.describe(&path[at]), answer.words());
         let (step, hold) = (site(&path, at), Hold { moment: fault.moment(), ..Hold::before(0, &path, at) });
@@ -62,7 +63,7 @@ impl Lab {
                 .any(|node| !processes.contains(&(node, control::process(node))))
         };
         let restarted = path.iter().map(|step| step.from.clone()).filter(has_restarted).collect();
-        let mut comparison = self.judge_alone(scene, answer, earlier, restarted).await?;
+        let mut comparison = self.judge_alone(scene, answer, (struck, earlier), restarted).await?;
         if let Disturbance::Fault { tries_ns: own, .. } = &mut comparison.disturbance {
             *own = tries_ns;
         }
@@ -144,12 +145,12 @@ impl Lab {
     }
 
     /// Waits for the effects of the one request of `scene`, and sends it again if it had no success. `earlier` is what had changed
-    /// at the fault.
+    /// at the fault, which came just after `struck`.
     async fn judge_alone(
         &self,
         mut scene: Scene<'_>,
         answer: Answer,
-        earlier: Vec<Entry>,
+        (struck, earlier): (Duration, Vec<Entry>),
         restarted: BTreeSet<String>,
     ) -> Result<Comparison, Skip> {
         let (of_refusals, mut lasting) = (RefCell::default(), None);
@@ -170,6 +171,10 @@ impl Lab {
         let first = scene
             .outcome(answers, self.terms.within, is_success, |first| is_right(&compared(&scene, first, None)))
             .await?;
+        let first = match is_success {
+            true => scene.in_the_end(first, struck, |outcome| compared(&scene, outcome, None)).await,
+            false => first,
+        };
         self.silent.take().into_iter().for_each(tap::reset);
         // What happens every few minutes happens in a reference too, if that takes as long.
         let took = if scene.changes().await? == at_first { Duration::ZERO } else { now() - begun };

@@ -99,10 +99,10 @@ impl Lab {
         all
     }
 
-    /// Starts the system, and records. `api` has those operations of a description that are known to work.
+    /// Starts the system, and records. An earlier run may have `taught` which requests work.
     pub(crate) async fn open(
         deployment: Arc<Deployment>,
-        api: Option<users::Api>,
+        taught: &Lesson,
         starts_at_once: bool,
         ready: Task,
         shell: &Shell,
@@ -117,10 +117,11 @@ impl Lab {
         }
         let unready = |_| Failure::Down("a service doesn't get ready within five minutes".to_owned());
         sim::time::timeout(READY_MAX, ready).await.map_err(unready)?;
-        let recording = application.record(shell, api).await?;
+        let recording = application.record(shell, taught.api.clone(), taught.collected.clone()).await?;
         let start = Start { rows: recording.start.clone(), cost: recording.start_cost };
         let lesson = Lesson {
             api: recording.api.clone(),
+            collected: recording.collected.clone(),
             start: start.rows.clone(),
             failing: recording.failures().collect(),
             ..Lesson::default()

@@ -1,6 +1,7 @@
 //! A scene: some requests, the state in which they are sent, and what each serial order makes of them.
 
 mod jobs;
+mod late;
 mod outcome;
 mod recovery;
 mod references;

@@ -262,7 +262,7 @@ impl Interruption {
             let hops = watch.into_hops();
             // Others may have ended for lack of it.
             programs::nodes().into_iter().filter(|node| !programs::is_up(*node)).for_each(programs::launch);
-            let recording = application.record(shell, lesson.api).await;
+            let recording = application.record(shell, lesson.api, lesson.collected).await;
             let recording = recording.map_err(|why| Skip::NeedsFreshRun(format!("afterwards, {why}")))?;
             let Some((name, status)) = recording.failures().find(|one| !lesson.failing.contains(one)) else {
                 return Ok(hits);

@@ -32,6 +32,7 @@ impl Lab {
         let (is_home_broken, is_home_refused) = (home == Ok(500), home == Ok(400));
         let mut study = Study {
             notes: notes.clone(),
+            sources: self.lesson.collected.sources.clone(),
             is_home_broken,
             is_home_refused,
             piles: self.piles().await,

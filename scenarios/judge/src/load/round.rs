@@ -2,6 +2,7 @@
 
 use super::values::Odd;
 use super::{Load, PAUSE, Sent};
+use crate::branch::in_branch;
 use crate::clock::{now, retry_until};
 use crate::lesson::Write;
 use crate::observe::idle::START;
@@ -121,10 +122,22 @@ impl Load {
             }));
             let is_right = has_counts && odd.is_empty();
             let has_loss = breaches.iter().flatten().any(|breach| breach.damage == Damage::Lost);
+            let lacks_work =
+                has_loss || breaches.iter().flatten().any(|breach| breach.damage == Damage::HalfDone);
             let is_settled = odd.is_empty()
                 && breaches.is_some_and(|all| all.iter().all(|breach| breach.damage == Damage::DoneTwice));
             let is_late = waited >= if is_settled { within.min(TAKING_BACK) } else { within };
-            if is_right || is_late && must_end {
+            if lacks_work
+                && is_late
+                && must_end
+                && let Some(facts) = self.in_the_end(begun).await
+            {
+                facts
+                    .into_iter()
+                    .chain([Fact::Quiet { obstacle: String::new() }])
+                    .for_each(|fact| self.tell(fact));
+                return None;
+            } else if is_right || is_late && must_end {
                 let checks_old = has_loss || must_end && !self.has_others.get();
                 let (facts, state, obstacle) = match observed {
                     Ok((facts, state)) => (
@@ -147,6 +160,22 @@ impl Load {
             sleep(pause.min(within - waited)).await;
             pause = (pause * 2).min(LOOK[1]);
         }
+    }
+
+    /// The round's facts once its late work is done, if all is right then.
+    async fn in_the_end(&self, begun: Duration) -> Option<Vec<Fact>> {
+        // Without a job, nothing comes later.
+        (self.application.waits_for_late_work() && !self.steady.settling.is_zero()).then_some(())?;
+        let look = async || {
+            let ((facts, state), mut judge) = (self.observe().await.ok()?, self.judge.borrow().clone());
+            facts.iter().for_each(|fact| judge.hear(fact));
+            (judge.breaches().is_empty() && self.odd_in(&state, &state, true).is_empty()).then_some(facts)
+        };
+        // The run ends by the clock, so there is no room for hours.
+        let wait = async || self.application.await_late(begun, Duration::ZERO, look).await.1;
+        // A wait in vain must leave the clocks as they are, for the checks that follow.
+        in_branch(async { wait().await.is_some() }).await.unwrap_or(false).then_some(())?;
+        wait().await
     }
 
     /// The round's wrong values in `state`. `first` is the state at the first look for them.

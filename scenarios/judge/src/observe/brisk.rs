@@ -49,7 +49,11 @@ impl Application {
         }
         let localhost = self.prepare(shell).await?;
         let (recording, brisk) = (
-            Recording { api: lesson.api.clone(), ..Recording::default() },
+            Recording {
+                api: lesson.api.clone(),
+                collected: lesson.collected.clone(),
+                ..Recording::default()
+            },
             Brisk { steady: &lesson.steady, is_over: false, starts_until: now() + START / 4 },
         );
         let recording = Recorder::new(self, recording, Some(brisk)).play(shell, localhost).await?;

@@ -44,6 +44,8 @@ pub(crate) struct Label {
     pub(crate) timer: Duration,
     /// Whether it only prepares others, and gets no experiments.
     pub(crate) is_setup: bool,
+    /// Whether hogwash has found it in the repository.
+    pub(crate) is_collected: bool,
     /// Its line in a Hurl file, the status that it must get, and why it isn't as the file says.
     pub(super) line: Option<Line>,
     pub(super) expected: Option<u16>,

@@ -20,7 +20,7 @@ pub(super) const RETRY: Duration = Duration::from_millis(500);
 const WARM_UP: Duration = Duration::from_secs(8);
 /// One of the two watches. What happens in both is a habit.
 const WATCH: Duration = Duration::from_secs(11);
-/// A poll that is rarer than this is a sweep for what faults leave behind, and no request waits for it.
+/// A poll that is rarer than this may be a sweep for what faults leave behind. A request waits for it only if it takes jobs.
 pub(super) const POLL_MAX_NS: u64 = 6_000_000_000;
 
 const GROWS: &str = "it grows without requests";
@@ -62,7 +62,12 @@ impl Application {
         loop {
             let why = match self.front.ask(&home, HOME_MAX).await {
                 // A proxy says these while nothing is behind it.
-                Ok((response, _)) if !(502..=504).contains(&response.status) => return Ok(response.status),
+                Ok((response, _)) if !(502..=504).contains(&response.status) => {
+                    while now() < end && !self.front.are_doors_open().await {
+                        sleep(RETRY).await;
+                    }
+                    return Ok(response.status);
+                }
                 Ok((response, _)) => format!("`GET /` gets status {}", response.status),
                 Err(why) => format!("`GET /` gets no answer: {why}"),
             };
@@ -117,8 +122,7 @@ impl Application {
         let known = BTreeSet::from_iter(self.wire.borrow().idle.noise.keys().cloned());
         // Only the watch before the recording knows no work. A timer has its own period.
         let is_first = work.is_empty() && timer.is_zero();
-        let workers =
-            (is_first && (self.is_compared() || self.is_rehearsed)).then(|| self.querying_workers());
+        let workers = is_first.then(|| self.querying_workers());
         let first = self.snapshot(true).await?;
         self.wire.borrow_mut().is_learning_idle = true;
         sleep(watch).await;

@@ -116,7 +116,7 @@ impl Exchange {
 impl Operations {
     /// Also tells `application` what not to judge.
     pub(crate) fn new(
-        Recording { mut exchanges, mut notes, api, unanswered, .. }: Recording,
+        Recording { mut exchanges, mut notes, api, collected, unanswered, .. }: Recording,
         application: &mut Application,
     ) -> Self {
         let snapshots = exchanges.iter().flat_map(|exchange| [&exchange.before, &exchange.after]);
@@ -126,7 +126,11 @@ impl Operations {
         exempt(application, &exchanges, &names, &queues);
         application.choose_expiring(&mut exchanges, &catalogue);
         // A walk tries things out, and exploring has said what never works.
-        let mut failures = if api.is_none() { failures(&exchanges, &names) } else { Vec::new() };
+        let mut failures = if api.is_none() && collected.apis.is_empty() {
+            failures(&exchanges, &names)
+        } else {
+            Vec::new()
+        };
         failures.extend(unanswered.iter().map(|Unanswered { name, line, why, .. }| {
             format!("{name}{} fails: {why}", place(line.as_ref()))
         }));

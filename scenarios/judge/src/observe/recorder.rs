@@ -5,7 +5,7 @@ mod queues;
 mod text;
 
 use super::step::{Kind as StepKind, Step};
-use crate::timeline::{Call, Difference, End, Event, Kind, Timelines, Write};
+use crate::timeline::{Call, Difference, End, Event, Kind, Late, Timelines, Write};
 use decode::{HttpRequest, Reply, Verb};
 use invariants::outcomes::{Comparison, Entry, Mismatch, Outcome, Part, Schedule, Verdict};
 use serde::Serialize;
@@ -98,6 +98,9 @@ pub(crate) struct Recorder {
     /// That of the experiment's result.
     pub(crate) focus: Option<crate::lesson::Focus>,
     pub(crate) other_schedules: Option<crate::timeline::OtherSchedules>,
+    pub(crate) late: Option<Late>,
+    /// The place of the call that was answered last.
+    answered: Option<Place>,
 }
 
 fn digest<'a>(entries: impl Iterator<Item = &'a Entry>) -> u64 {
@@ -124,7 +127,7 @@ impl Recorder {
     pub(crate) fn begin_experiment(&mut self) {
         linux::stacks::want_dumps();
         (self.attempts, self.focus) = (vec![Attempt::default()], None);
-        self.other_schedules = None;
+        (self.other_schedules, self.late) = (None, None);
     }
 
     /// Records nothing until the next experiment begins.
@@ -410,6 +413,7 @@ impl Recorder {
             Some(Err(poll)) if !reply.is_empty => Some(poll),
             _ => None,
         };
+        self.answered = None;
         let Some(mut event) = event else { return };
         event.call.iter_mut().for_each(|call| {
             call.end = match &reply.http {
@@ -419,7 +423,13 @@ impl Recorder {
                 _ => End::Done,
             }
         });
-        self.add_before(event, next);
+        self.answered = Some(self.add_before(event, next));
+    }
+
+    /// The last reply is held. Only that tells a poll that takes a job from the others.
+    pub(crate) fn hold_reply(&mut self) {
+        let event = self.answered.and_then(|place| self.attempts.last_mut()?.events.get_mut(&place));
+        event.into_iter().flat_map(|event| &mut event.call).for_each(|call| call.is_held = true);
     }
 
     /// The attempt that has led to `outcome`. Of several, the first that is held as in `schedule`.
@@ -468,6 +478,8 @@ impl Recorder {
             comparison: &'a Comparison,
             #[serde(flatten)]
             timelines: Option<Timelines>,
+            #[serde(skip_serializing_if = "Option::is_none")]
+            late: Option<Late>,
         }
         let timelines = comparison.verdict().filter(Verdict::is_finding).map(|verdict| {
             let wrong =
@@ -495,7 +507,7 @@ impl Recorder {
             }
         });
         let timelines = timelines.or_else(|| linux::stacks::are_watched().then(|| self.longest_attempts()));
-        serde_json::to_string(&Whole { comparison, timelines }).expect("it has no maps")
+        serde_json::to_string(&Whole { comparison, timelines, late: self.late }).expect("it has no maps")
     }
 
     /// Probes change the timing, so an experiment may pass with them. Its calls still have their lines.

@@ -2,6 +2,7 @@
 //!
 //! Each run makes it anew, so an experiment sends a request as it was, with the IDs and tokens that are valid in that state.
 
+use super::collect::Candidates;
 use super::command::{Asked, Localhost, Running};
 use super::exchange::{Exchange, Label, Line};
 use super::step::Step;
@@ -9,7 +10,7 @@ use super::timers::Usual;
 use super::wire::habit;
 use super::{Application, Failure, Shell, work_done};
 use crate::clock::{now, now_ns};
-use crate::lesson::Steady;
+use crate::lesson::{Collected, Steady};
 use crate::requests::hurl::{Capturing, Follower, Seen};
 use crate::requests::mail;
 use crate::requests::{self, Trace};
@@ -64,6 +65,10 @@ pub(crate) struct Recording {
     pub(super) command_failure: Option<String>,
     /// The operations of the description that it is a walk through.
     pub(crate) api: Option<Api>,
+    pub(crate) collected: Collected,
+    /// Whether that is being tried, and what came of its writes that don't work.
+    pub(super) is_trial: bool,
+    pub(super) refusals: Vec<String>,
     /// The number of rows by table, before any request.
     pub(crate) start: BTreeMap<String, usize>,
     /// The [work](work_done) of the start.
@@ -86,7 +91,7 @@ impl Recording {
 
 pub(super) struct Recorder<'a> {
     pub(super) application: &'a Application,
-    state: Rc<Snapshot>,
+    pub(super) state: Rc<Snapshot>,
     pub(super) recording: Recording,
     /// That of the next request.
     pub(super) label: Label,
@@ -100,39 +105,74 @@ pub(super) struct Recorder<'a> {
 }
 
 impl Application {
-    /// Waits for the start, and sends the team's requests. `api` has those operations of a description that are known to work.
-    pub(crate) async fn record(&mut self, shell: &Shell, api: Option<Api>) -> Result<Recording, Failure> {
+    /// Waits for the start, and sends the team's requests. `api` and `collected` have those that are known to work.
+    pub(crate) async fn record(
+        &mut self,
+        shell: &Shell,
+        api: Option<Api>,
+        collected: Collected,
+    ) -> Result<Recording, Failure> {
         tracing::info!("the requests are recorded");
         let folders = self.wire.borrow().local.borrow_mut().files.unlearn();
         let notes = self.start().await.map_err(Failure::Down)?;
         self.speed_up_logins().await;
         let tables = self.snapshot(true).await.map_err(Failure::Down)?;
         let start = tables.iter().map(|(name, table)| (name.clone(), table.rows.len())).collect();
-        let mut recording = Recording { notes, api, start, start_cost: work_done(), ..Recording::default() };
+        let mut recording =
+            Recording { notes, api, collected, start, start_cost: work_done(), ..Recording::default() };
         let localhost = self.prepare(shell).await?;
         if settings::command(&self.deployment, settings::PREPARE).is_some() {
             self.until_quiet(QUIET[2]).await;
         }
         self.watch_large_tables();
-        let is_unexplored =
-            matches!(settings::source(&self.deployment), Source::Description) && recording.api.is_none();
-        let described = if is_unexplored { Some(self.description().await?) } else { None };
+        let is_unexplored = matches!(settings::source(&self.deployment), Source::Description)
+            && recording.api.is_none()
+            && recording.collected.is_empty();
+        let untried = if is_unexplored { Some(self.untried().await?) } else { None };
         let (timer, idle_ns) = (settings::longest_timer(&self.deployment), now_ns());
         self.watch_idle(&BTreeSet::new(), timer).await.map_err(Failure::Down)?;
         self.logs.borrow_mut().learn_usual(idle_ns, &self.wire.borrow().nodes);
         self.stagger_polls(timer).await;
-        if let Some(described) = described {
-            recording.api = Some(self.explore(described, &mut recording.notes).await?);
+        let mut refused = None;
+        if let Some((described, candidates)) = untried {
+            if let Some(described) = described {
+                match self.explore(described, None, &mut recording.notes).await {
+                    Ok(api) => recording.api = Some(api),
+                    Err(Failure::Refused(why)) if !candidates.is_empty() => refused = Some(why),
+                    Err(other) => return Err(other),
+                }
+            }
+            self.try_descriptions(candidates, &mut recording).await?;
         }
         let state = self.snapshot(true).await.map_err(Failure::Down)?.into();
         let mut recording =
             Recorder { state, ..Recorder::new(self, recording, None) }.play(shell, localhost).await?;
+        if recording.is_trial {
+            recording = recording.tried(refused)?;
+        }
         self.learn_files(&mut recording.exchanges, folders);
         let work =
             recording.exchanges.iter().flat_map(|exchange| &exchange.path).filter(|step| !step.is_background);
         self.watch_idle(&work.map(habit).collect(), Duration::ZERO).await.map_err(Failure::Down)?;
         self.usual = Some(Usual::of(&recording.exchanges));
         Ok(recording)
+    }
+
+    /// The description of the front, and what else may bring work; not both are empty.
+    async fn untried(&self) -> Result<(Option<Api>, Candidates), Failure> {
+        let described = match self.description().await {
+            Err(Failure::NoDescription) if self.collects() => None,
+            described => Some(described?),
+        };
+        let candidates =
+            if self.collects() { self.candidates(described.is_some()).await? } else { Candidates::default() };
+        match (&described, &candidates.notes[..]) {
+            (None, []) if candidates.is_empty() => Err(Failure::NoDescription),
+            (None, _) if candidates.is_empty() => {
+                Err(Failure::NoWork { refusals: Vec::new(), notes: candidates.notes })
+            }
+            _ => Ok((described, candidates)),
+        }
     }
 
     /// Spares the stores the hashing of passwords.
@@ -155,6 +195,7 @@ impl Application {
     /// The ports of `localhost` at which the team's commands reach it.
     pub(super) fn service_ports(&self) -> BTreeSet<u16> {
         settings::published(&self.deployment)
+            .chain(self.front.ports().into_iter().flatten())
             .chain(self.front.addresses.iter().map(|(_, port)| *port))
             .collect()
     }
@@ -204,7 +245,10 @@ impl<'a> Recorder<'a> {
                 self.of_file(settings::archive(&application.deployment).map_err(Failure::Unusable)?).await?
             }
             Source::Script => self.of_scripts().await?,
-            Source::Description => self.of_walk().await?,
+            Source::Description => {
+                self.of_leads().await?;
+                self.of_walks().await?;
+            }
         }
         Ok(self.recording)
     }
@@ -320,7 +364,7 @@ impl<'a> Recorder<'a> {
                 return Ok(());
             }
         };
-        let server = application.wire.borrow().server.clone();
+        let server = application.wire.borrow().server.clone().or_else(|| application.front.server(&request));
         sim::time::sleep(label.timer).await;
         let may_write = self.until_done(&request, answered).await;
         label.synced = label.synced.take().map(|early| application.with_later_syncs(early, sent_ns));

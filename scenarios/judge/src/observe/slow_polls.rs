@@ -1,6 +1,6 @@
 //! Workers that look for jobs too seldom for the usual watch of the idle system.
 //!
-//! Their work would fall into some outcomes and references by chance, which a comparison of two versions would blame on the change.
+//! Their work belongs to the request that has left it, and would else fall into some outcomes and references by chance.
 
 use super::Application;
 use super::idle::POLL_MAX_NS;
@@ -8,9 +8,10 @@ use super::step::Step;
 use crate::clock::now;
 use crate::service::Kind;
 use crate::stores::Snapshot;
+use sim::history::NodeIndex;
 use sim::time::sleep;
 use std::cell::Cell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// The longest further watch, which shows a poll once a minute twice.
@@ -18,7 +19,7 @@ const WATCH_MAX: Duration = Duration::from_secs(125);
 /// The calls of one look for jobs come within this time.
 const LOOK: Duration = Duration::from_secs(1);
 
-/// A rare query for rows that aren't there. It may take jobs, or only sweep up after faults.
+/// A rare look for rows or jobs that aren't there. It may take jobs, or only sweep up after faults.
 pub(super) struct SlowPoll {
     step: Step,
     period: Duration,
@@ -59,7 +60,16 @@ impl Application {
             sleep(LOOK).await;
         }
         let wire = self.wire.borrow();
-        let slow = wire.idle.polls.values().filter(|(step, _)| step.is_sql).filter_map(|(step, times)| {
+        // A call that blocks gets its job at once, however long it waits without one.
+        let returns = |(step, times): &&(Step, BTreeMap<NodeIndex, Vec<u64>>)| {
+            step.is_sql
+                || times
+                    .values()
+                    .flatten()
+                    .min()
+                    .is_some_and(|first| is_single(&[step.at_ns.min(*first), *first]))
+        };
+        let slow = wire.idle.polls.values().filter(returns).filter_map(|(step, times)| {
             let period = times.values().filter_map(|own| period(own)).max()?;
             (period > Duration::from_nanos(POLL_MAX_NS)).then(|| SlowPoll {
                 step: step.clone(),
@@ -73,20 +83,26 @@ impl Application {
     /// Waits for each slow poll of a table to which the request in the log has added a row, unless it has proved to be a sweep.
     pub(super) async fn await_slow_polls(&self, catalogue: &Snapshot) {
         let has_step = |is_it: &dyn Fn(&Step) -> bool| self.wire.borrow().steps.iter().any(is_it);
-        for SlowPoll { step: poll, period, finds_work } in &self.slow_polls {
+        let is_fed = |SlowPoll { step: poll, finds_work, .. }: &SlowPoll| {
             let tables = poll.tables(catalogue);
-            let adds = |step: &Step| {
-                step.is_write
-                    && step.words.contains("INSERT")
-                    && !step.targets(catalogue).is_disjoint(&tables)
+            let adds = |step: &Step| match step.is_sql {
+                true => step.words.contains("INSERT") && !step.targets(catalogue).is_disjoint(&tables),
+                false => step.to == poll.to && poll.objects.iter().any(|key| step.objects.contains(key)),
             };
+            finds_work.get() != Some(false) && has_step(&|step| step.is_write && adds(step))
+        };
+        // One worker may leave a job for the next.
+        let mut open = Vec::from_iter(&self.slow_polls);
+        while let Some(at) = open.iter().position(|poll| is_fed(poll)) {
+            let SlowPoll { step: poll, period, finds_work } = open.remove(at);
             let works = |step: &Step| step.is_write && step.is_unasked && step.from == poll.from;
-            if finds_work.get() != Some(false) && has_step(&adds) {
-                let end = now() + *period + LOOK;
-                while !has_step(&works) && now() < end {
-                    sleep(LOOK).await;
-                }
-                finds_work.set(finds_work.get().max(Some(has_step(&works))));
+            let end = now() + *period + LOOK;
+            while !has_step(&works) && now() < end {
+                sleep(LOOK).await;
+            }
+            finds_work.set(finds_work.get().max(Some(has_step(&works))));
+            if !open.is_empty() {
+                self.until_quiet(LOOK).await;
             }
         }
     }

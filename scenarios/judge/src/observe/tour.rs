@@ -189,7 +189,7 @@ fn kind(request: &HttpRequest) -> String {
 }
 
 /// The reads of the same site that `response` leads to.
-fn links(request: &HttpRequest, response: &HttpResponse) -> Vec<HttpRequest> {
+pub(super) fn links(request: &HttpRequest, response: &HttpResponse) -> Vec<HttpRequest> {
     let text = String::from_utf8_lossy(&response.body);
     let mut found = Vec::from_iter(response.header("location").map(str::to_owned));
     if text.trim_start().starts_with('<') {
@@ -208,7 +208,7 @@ fn links(request: &HttpRequest, response: &HttpResponse) -> Vec<HttpRequest> {
 }
 
 /// Where `link` leads from the page of `request`, unless that is another site.
-fn target(link: &str, request: &HttpRequest) -> Option<String> {
+pub(super) fn target(link: &str, request: &HttpRequest) -> Option<String> {
     let link = link.trim().split('#').next().filter(|link| !link.is_empty())?;
     link.bytes().all(|byte| byte.is_ascii_graphic()).then_some(())?;
     let page = requests::path(request);

@@ -40,6 +40,11 @@ pub(super) fn today() -> u64 {
     (sim::time::wall_now().as_secs() + DAY_SECONDS / 2) / DAY_SECONDS * DAY_SECONDS
 }
 
+/// The header that leads a request to this published `port`.
+fn host(port: Option<u16>) -> Option<(String, String)> {
+    port.map(|port| ("host".to_owned(), format!("localhost:{port}")))
+}
+
 /// The application, with these further headers.
 struct Direct<'a>(&'a Application, &'a [(String, String)], &'a Gateway);
 
@@ -69,19 +74,31 @@ impl Application {
         served.ok_or(Failure::NoDescription)?.map_err(|error| Failure::Unusable(error.to_string()))
     }
 
-    /// The operations of `api` that work. What trying them leaves in the stores is taken back, since later runs don't try.
-    pub(super) async fn explore(&self, mut api: Api, notes: &mut Vec<String>) -> Result<Api, Failure> {
+    /// The description that the service at this published `port` serves.
+    pub(super) async fn served_description(&self, port: Option<u16>) -> Option<Api> {
+        let headers = [settings::account(&self.deployment).headers, Vec::from_iter(host(port))].concat();
+        Api::discover(&Direct(self, &headers, &Gateway::default()), None).await?.ok()
+    }
+
+    /// The operations of `api` that work at this published `port`, or else at the front. What trying them leaves in the stores is taken back, since later runs don't try.
+    pub(super) async fn explore(
+        &self,
+        mut api: Api,
+        port: Option<u16>,
+        notes: &mut Vec<String>,
+    ) -> Result<Api, Failure> {
         let before = self.snapshot(true).await.map_err(Failure::Down)?;
         api.limit_exploring(
             usize::try_from(self.deployment.number("workload.explore-requests")).unwrap_or(usize::MAX),
         );
-        let direct = Direct(self, &[], &api.gateway);
+        let host = host(port);
+        let direct = Direct(self, host.as_slice(), &api.gateway);
         let explored = api.explore(&direct, &settings::account(&self.deployment), today()).await;
-        let mut explored = explored.map_err(|error| Failure::Refused(error.to_string()))?;
-        notes.extend(explored.notes());
         self.until_quiet(self.poll + 4 * QUIET).await;
-        self.snapshot(true).await.map_err(Failure::Down)?;
-        self.restore(&before).await.map_err(Failure::Down)?;
+        let restored = async { self.snapshot(true).await.and(self.restore(&before).await) }.await;
+        let mut explored = explored.map_err(|error| Failure::Refused(error.to_string()))?;
+        restored.map_err(Failure::Down)?;
+        notes.extend(explored.notes());
         explored.api.operations.append(&mut explored.timed);
         Ok(explored.api)
     }
@@ -112,9 +129,19 @@ impl Transport for Visits {
 }
 
 impl Recorder<'_> {
-    pub(super) async fn of_walk(&mut self) -> Result<(), Failure> {
-        let (api, (visits, mut waiting)) =
-            (self.recording.api.clone().unwrap_or_default(), mpsc::unbounded_channel());
+    /// Walks through the description of the front, and through those that were collected.
+    pub(super) async fn of_walks(&mut self) -> Result<(), Failure> {
+        if let Some(api) = self.recording.api.clone() {
+            self.of_walk(api, None, false).await?;
+        }
+        for (port, api) in self.recording.collected.apis.clone() {
+            self.of_walk(api, port, true).await?;
+        }
+        Ok(())
+    }
+
+    async fn of_walk(&mut self, api: Api, port: Option<u16>, is_collected: bool) -> Result<(), Failure> {
+        let (visits, mut waiting) = mpsc::unbounded_channel();
         let (session, shared, done, marks) = Default::default();
         let mut walk =
             Walk { api: &api, visits: Visits(visits, api.gateway.clone()), session, shared, done, marks };
@@ -122,8 +149,9 @@ impl Recorder<'_> {
         let mut walking = pin!(walk.all(&account));
         while self.has_room() {
             match select(pin!(waiting.recv()), &mut walking).await {
-                Either::Left((Some(Visit(request, label, answer)), _)) => {
-                    self.label = label;
+                Either::Left((Some(Visit(mut request, label, answer)), _)) => {
+                    request.headers.extend(host(port));
+                    self.label = Label { is_collected, ..label };
                     self.add(request, |(response, _)| drop(answer.send(response))).await?;
                 }
                 Either::Left((None, _)) => break,

@@ -449,6 +449,9 @@ impl Wire {
             step.at_ns = at_ns;
             self.log(&step);
             is_held = self.wants(&step, Moment::Answer);
+            if is_held {
+                self.recorder.hold_reply();
+            }
         }
         if reply.is_ok && logged.is_some() && matches!(step.kind, Kind::HttpWrite | Kind::Mail) {
             if step.kind == Kind::Mail && self.mails.len() < MAILS_MAX {

@@ -1,5 +1,7 @@
 //! The elements of a page, and the part of XPath that picks a field or a link.
 
+mod forms;
+
 use invariants::outcomes::Fields;
 use std::collections::BTreeMap;
 use std::ops::Range;

@@ -2,12 +2,30 @@
 
 use decode::HttpRequest;
 
+const MEDIA: [(&str, &str); 9] = [
+    ("gif", "image/gif"),
+    ("jpg", "image/jpeg"),
+    ("jpeg", "image/jpeg"),
+    ("png", "image/png"),
+    ("svg", "image/svg+xml"),
+    ("txt", "text/plain"),
+    ("html", "text/html"),
+    ("pdf", "application/pdf"),
+    ("xml", "application/xml"),
+];
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Part {
     pub(crate) name: String,
     /// Of an upload, the name of its file and its media type.
     pub(crate) file: Option<(String, String)>,
     pub(crate) content: Vec<u8>,
+}
+
+/// The media type of an upload with this `name`.
+pub(crate) fn media_of(name: &str) -> &'static str {
+    let known = MEDIA.iter().find(|(suffix, _)| name.rsplit('.').next() == Some(suffix));
+    known.map_or("application/octet-stream", |(_, media)| media)
 }
 
 pub(crate) fn find(bytes: &[u8], wanted: &[u8]) -> Option<usize> {

@@ -1,6 +1,6 @@
 //! The answers of experiments with recorded requests.
 
-use crate::answer::{Answer, Broken, Outcome};
+use crate::answer::{Answer, Broken, Outcome, late_words};
 use crate::change::stages;
 use crate::logs::short;
 use crate::question::{Kind, Question};
@@ -11,7 +11,7 @@ use invariants::effects::Damage;
 use invariants::outcomes::{Comparison, Disturbance, Severity, Verdict};
 use judge::Reply;
 use judge::change::News;
-use judge::timeline::Timelines;
+use judge::timeline::{Late, Timelines};
 use sim::history::Fact;
 
 fn unasked(question: &Question) -> Answer {
@@ -45,12 +45,14 @@ pub(super) fn of_fact(question: &Question, fact: &Fact) -> Option<Answer> {
                 other => Answer { causes: Vec::from_iter(other.err()), ..unasked(question) },
             };
             answer.strain = judge::strain::Strain::of_json(json);
+            answer.late = Late::of_json(json).filter(|late| late.is_done || answer.has_failed());
             if answer.has_failed() {
                 answer.other_schedules =
                     serde_json::from_str(json).ok().and_then(|all: Timelines| all.other_schedules);
             }
             for broken in &mut answer.broken {
                 broken.story = Story::of_json(json, &question.name).map(Box::new);
+                broken.evidence.extend(answer.late.map(|late| format!("the work is {}", late_words(late))));
                 if outlasts_late_store(question, broken) {
                     tell_late_store(question, broken);
                 }

@@ -21,7 +21,7 @@ const LEADING_MAX: usize = 3;
 /// The place of the last run.
 const END: usize = 1 << 16;
 
-/// The runs for the questions with the indexes `open`. Shared causes come first: the team's bad configurations, probes that ask
+/// The runs for the questions with the indexes `open`. The gaps between the hops of jobs come first. Shared causes follow: the team's bad configurations, probes that ask
 /// a store, the poison of values, and power losses. Then come piles, leaks and damaged encodings.
 /// Experiments follow, which find most. Questions with a run of their own are spread among the others, so that no long run
 /// keeps one core busy at the end.
@@ -29,6 +29,8 @@ const END: usize = 1 << 16;
 /// If the call `is_brief` or continues another, one run of experiments goes ahead of the piles.
 pub(super) fn jobs(questions: &[Question], mut open: Vec<usize>, is_brief: bool) -> VecDeque<Job> {
     let is_continued = open.len() < questions.iter().filter(|one| !one.is_skipped).count();
+    let gaps = Vec::from_iter(open.extract_if(.., |index| questions[*index].is_about_job()));
+    let gaps = by_references(questions, &gaps).into_iter().map(Job::Aimed);
     let mut causes = causes(questions);
     causes.retain(|job| open.contains(&job.first()));
     open.retain(|index| causes.iter().all(|job| job.first() != *index));
@@ -68,7 +70,7 @@ pub(super) fn jobs(questions: &[Question], mut open: Vec<usize>, is_brief: bool)
     let ahead = if is_brief || is_continued { passing.next().map(Job::Aimed) } else { None };
     let experiments = in_turns(questions, passing.collect(), lasting).into_iter().map(Job::Aimed);
     let rest = placed.into_iter().map(|(_, job)| job);
-    pushes.into_iter().chain(causes).chain(ahead).chain(early).chain(experiments).chain(rest).collect()
+    gaps.chain(pushes).chain(causes).chain(ahead).chain(early).chain(experiments).chain(rest).collect()
 }
 
 /// Takes the first piles, leaks and damaged encodings out of `lasting`. They restart nothing, so they answer soon.
@@ -249,6 +251,18 @@ mod tests {
             firsts(&Vec::from_iter((0..17).map(question)), 0..17).iter().position(|first| *first == 16)
         };
         assert_eq!([1, 7, 40].map(place), [3, 4, 6].map(Some));
+    }
+
+    #[test]
+    fn the_gaps_of_a_job_come_before_all_else() {
+        let at_hop = |has_job| {
+            let hop =
+                judge::Hop { position: 0, from: "a".into(), to: "b".into(), words: "c".into(), has_job };
+            let topic = judge::Topic { operation: "POST /".into(), what: String::new(), hop: Some(hop) };
+            Question { topic: Some(topic), ..asking(Kind::CrashBefore) }
+        };
+        let questions = [at_hop(false), asking(Kind::PoisonedFields), asking(Kind::BadConfig), at_hop(true)];
+        assert_eq!(firsts(&questions, 0..4), [3, 2, 1, 0]);
     }
 
     #[test]

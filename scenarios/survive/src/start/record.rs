@@ -1,6 +1,6 @@
 //! The run that only sends an application's requests, and says what they reach.
 
-use super::{Failure, reasons};
+use super::{Failure, NO_WORK, reasons};
 use crate::logs::short;
 use crate::roles;
 use crate::seen::Watching;
@@ -66,6 +66,9 @@ impl System<'_> {
                 bail!(
                     "nothing says which requests the application takes: name a Hurl file, a HAR file or an OpenAPI description in `description`, or a command in `traffic`; `record --proxy` records a visit"
                 )
+            }
+            Some(Err(judge::Failure::NoWork { refusals, notes })) => {
+                [notes, refusals, vec![NO_WORK.to_owned()]].concat()
             }
             Some(Err(judge::Failure::Down(why))) => [vec![why], reasons(&watching, &watching.all())].concat(),
             Some(Err(why)) => vec![why.to_string()],

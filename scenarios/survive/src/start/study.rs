@@ -1,13 +1,14 @@
 //! The run that records an application's requests, lists the experiments with them, and learns a steady load.
 
 use super::kept::Slot;
-use super::{Failure, Start, health, reasons};
+use super::{Failure, NO_WORK, Start, health, reasons};
+use crate::hops::Gap;
 use crate::roles::Link;
 use crate::seen::Watching;
 use crate::system::{Activity, Learning, Stopwatch, System};
 use crate::{setting, stores};
 use anyhow::{Result, bail};
-use judge::{Reply, Study};
+use judge::{Experiment, Reply, Study};
 use programs::effects;
 use scenarios::runner::RunReport;
 use scenarios::sandbox::Cut;
@@ -62,7 +63,7 @@ impl System<'_> {
         }
         Ok(match self.learn_by(planning, Some(on))? {
             Learning::Done(study) | Learning::Cut(study, _) => Some(*study),
-            Learning::Skipped | Learning::Down(_) | Learning::Failed(_) => None,
+            Learning::Skipped | Learning::NoWork(..) | Learning::Down(_) | Learning::Failed(_) => None,
         })
     }
 
@@ -164,6 +165,12 @@ impl System<'_> {
         Ok(match study {
             Some(Ok(study)) => Learning::Done(study.into()),
             Some(Err(judge::Failure::NoDescription)) if !is_asked => Learning::Skipped,
+            Some(Err(judge::Failure::NoWork { refusals, notes })) if !is_asked => {
+                Learning::NoWork(refusals, notes)
+            }
+            Some(Err(why @ (judge::Failure::NoWork { .. } | judge::Failure::Refused(_)))) => {
+                failed(vec![why.to_string(), NO_WORK.to_owned()])
+            }
             Some(Err(judge::Failure::Down(why))) if is_asked => {
                 failed([vec![why], reasons(&watching, &watching.all())].concat())
             }
@@ -262,6 +269,11 @@ impl Start {
             .extend(study.failed_jobs.iter().map(|(operation, how)| health::failed_job(operation, how)));
         self.effects.clone_from(&study.operations);
         self.experiments.clone_from(&study.experiments);
+        self.sources.clone_from(&study.sources);
+        let gap = |one: &Experiment| {
+            Some(Gap { id: one.id.clone(), topic: one.topic.clone().filter(|topic| topic.hop.is_some())? })
+        };
+        self.gaps = study.experiments.iter().filter(|one| !one.is_rare).filter_map(gap).collect();
         self.rules = (!study.is_draft()).then(|| study.rules.clone());
         self.warnings.splice(..0, study.notes.iter().cloned());
         // Only the requests of a steady load can test a question about a role or a link.

@@ -1,8 +1,9 @@
 //! The usual fix for each kind of bug.
 
+use catalogue::Kind;
 use decode::QueueCommand;
 use invariants::effects::Damage;
-use invariants::outcomes::{Change, Circumstance, Comparison, Delivery, Disturbance, FILES, Part};
+use invariants::outcomes::{Change, Circumstance, Comparison, Delivery, Disturbance, FILES, Part, Schedule};
 use judge::timeline::{Call, Event};
 use std::collections::BTreeSet;
 
@@ -26,13 +27,18 @@ pub(super) fn usual(
     let is_lost_by_sqlite = |call: &Call| {
         call.write.access.is_some() && parts.iter().any(|part| part.name().starts_with(&call.to))
     };
-    let of_consumer = (damage == Damage::Lost).then(|| of_consumer(events, &comparison.step)).flatten();
+    let of_consumer =
+        matches!(damage, Damage::Lost | Damage::HalfDone).then(|| of_consumer(events)).flatten();
+    let is_by_carrier = matches!(&comparison.setup.schedule, Schedule::Fault { fault, .. } if fault == Kind::CalleeCrashes.word());
     match (damage, &comparison.disturbance) {
         (_, Disturbance::Circumstance { what: Circumstance::Lag(_), .. }) => {
             "read what was just written from the primary, pass the values on with the job, or wait until the replica has that commit"
         }
         (Damage::HalfDone | Damage::Lost, _) if super::steps::is_overtaken(events) => {
             "a job has overtaken its request: queue it only after these writes, or check its state and write in one atomic step"
+        }
+        (Damage::HalfDone | Damage::Lost, _) if is_by_carrier => {
+            "let the broker keep what it has confirmed on disk: with durable queues and persistent messages, or with an append-only file"
         }
         _ if of_consumer.is_some() => of_consumer.unwrap_or_default(),
         (Damage::Race, Disturbance::Circumstance { what: Circumstance::Callback(delivery), .. }) => {
@@ -86,21 +92,21 @@ pub(super) fn usual(
 }
 
 /// The fix for a loss, if the fault has hit a program after it took a message. It depends on how that was taken.
-fn of_consumer(events: &[Event], step: &str) -> Option<&'static str> {
+fn of_consumer(events: &[Event]) -> Option<&'static str> {
     const TAKES: [&str; 7] = ["deliver", "get", "XREADGROUP", "XREAD", "XAUTOCLAIM", "XCLAIM", "message"];
     fn action(call: &Call) -> &str {
         call.words.split(' ').next().unwrap_or_default()
     }
     let calls = Vec::from_iter(events.iter().flat_map(|event| &event.call));
-    // A poll is held only at its answer, so the `step` names it.
-    let is_named = |call: &&Call| step.rsplit_once(" (").is_some_and(|(words, _)| words == call.words);
-    let held = calls.iter().position(|call| call.is_held).or_else(|| calls.iter().position(is_named))?;
+    let held = calls.iter().position(|call| call.is_held)?;
     let is_own = |call: &&&Call| call.from == calls[held].from;
     let is_take = |call: &&&Call| {
         TAKES.contains(&action(call))
             || QueueCommand::named(action(call)).is_some_and(|one| one != QueueCommand::Push)
     };
-    let take = calls[..=held].iter().filter(is_own).find(is_take)?;
+    let Some(take) = calls[..=held].iter().filter(is_own).find(is_take) else {
+        return of_relay(events);
+    };
     let is_acknowledged =
         calls.iter().filter(is_own).any(|call| ["ack", "XACK", "LREM"].contains(&action(call)));
     Some(match action(take) {
@@ -124,6 +130,21 @@ fn of_consumer(events: &[Event], step: &str) -> Option<&'static str> {
         }
         _ => "put back the jobs that are left in a worker's own list after a crash or an error",
     })
+}
+
+/// The fix for a loss, if the fault has hit a worker after it marked a row of its job.
+fn of_relay(events: &[Event]) -> Option<&'static str> {
+    let of_jobs =
+        Vec::from_iter(events.iter().filter(|event| event.actor.is_none()).flat_map(|event| &event.call));
+    let held = of_jobs.iter().position(|call| call.is_held)?;
+    let is_marking = |call: &&Call| {
+        call.from == of_jobs[held].from
+            && call.is_lasting
+            && ["UPDATE ", "DELETE "].iter().any(|verb| call.words.contains(verb))
+    };
+    of_jobs[..=held].iter().any(is_marking).then_some(
+        "mark a row as done only after its work is confirmed; to keep other workers from it, claim it with a lease that ends",
+    )
 }
 
 /// The fix if only the operation is known. A command has no status to answer with.
@@ -249,7 +270,7 @@ mod tests {
     fn the_fix_for_a_consumer_fits_how_it_takes_its_messages() {
         for (calls, fix) in [
             ("web XADD,worker XREADGROUP,worker COMMIT held", "pending entries"),
-            ("worker XREADGROUP,web XADD", "pending entries"),
+            ("worker XREADGROUP held,web XADD", "pending entries"),
             ("web publish,worker deliver,worker ack,worker COMMIT held", "only after its effect"),
             ("web publish,worker deliver held", "without automatic acknowledgements"),
             ("web LPUSH,worker BRPOP held", "BLMOVE"),
@@ -262,8 +283,7 @@ mod tests {
                 let (from, words, is_held) = (from.to_owned(), words.to_owned(), line.ends_with("held"));
                 Event { call: Some(Call { from, words, is_held, ..Call::default() }), ..Event::default() }
             };
-            let found = of_consumer(&Vec::from_iter(calls.split(',').map(event)), "XREADGROUP (1a)")
-                .unwrap_or("none");
+            let found = of_consumer(&Vec::from_iter(calls.split(',').map(event))).unwrap_or("none");
             assert!(found.contains(fix), "{calls}: {found}");
         }
     }

@@ -69,6 +69,8 @@ pub(super) struct Teller<'a> {
     comparison: &'a Comparison,
     /// Those that are wrong, the worst first.
     parts: &'a [&'a Part],
+    /// Whether work is missing there.
+    is_loss: bool,
 }
 
 fn calls(events: &[Event]) -> impl DoubleEndedIterator<Item = (usize, &Call)> + Clone {
@@ -97,8 +99,8 @@ pub(super) fn is_overtaken(events: &[Event]) -> bool {
 }
 
 impl<'a> Teller<'a> {
-    pub(super) fn new(comparison: &'a Comparison, parts: &'a [&'a Part]) -> Self {
-        Self { comparison, parts }
+    pub(super) fn new(comparison: &'a Comparison, parts: &'a [&'a Part], is_loss: bool) -> Self {
+        Self { comparison, parts, is_loss }
     }
 
     /// The steps of what happened, and those of the reference.
@@ -204,8 +206,24 @@ impl<'a> Teller<'a> {
             .flatten()
             .chain(self.stale_reads(events))
             .map(|at| (at, Weight::Partner))
-            .chain([(cause, Weight::Cause)])
+            .chain([(cause, Weight::Partner), (self.taking(events, cause).unwrap_or(cause), Weight::Cause)])
             .collect()
+    }
+
+    /// If a worker loses its job at the `held` call: its last write before, after which nobody else would do that job.
+    fn taking(&self, events: &[Event], held: usize) -> Option<usize> {
+        let is_fault =
+            matches!(self.comparison.disturbance, Disturbance::Fault { .. }) && !is_overtaken(events);
+        let call = events[held].call.as_ref().filter(|call| self.is_loss && is_fault && call.is_held)?;
+        let is_of_job = |at: usize, other: &Call| events[at].actor.is_none() && other.from == call.from;
+        // A take that is held has happened.
+        (is_of_job(held, call) && !(call.end == End::Done && call.is_lasting)).then_some(())?;
+        let own = || calls(&events[..held]).filter(|(at, other)| is_of_job(*at, other));
+        let (at, last) =
+            own().rfind(|(_, other)| other.is_lasting && !matches!(other.end, End::Failed(_)))?;
+        own()
+            .rfind(|(earlier, other)| *earlier < at && other.is_write && last.is_commit)
+            .map_or(Some(at), |(at, _)| Some(at))
     }
 
     /// `keys` are those of the key steps, which matter also where another actor takes them.

@@ -50,6 +50,8 @@ pub(crate) enum Learning {
     Cut(Box<Study>, Cut),
     /// Nothing says which requests the application takes.
     Skipped,
+    /// No request that the repository shows has an effect: what came of each write, and what wasn't sent.
+    NoWork(Vec<String>, Vec<String>),
     /// The system didn't start, or a store failed.
     Down(String),
     Failed(Failure),

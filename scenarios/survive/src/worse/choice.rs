@@ -322,7 +322,7 @@ mod tests {
                 .insert("PUT /a".into(), judge::Footprint { steps: steps.into(), ..Default::default() });
             study
         };
-        let topic = Some(judge::Topic { operation: "PUT /a".into(), what: String::new() });
+        let topic = Some(judge::Topic { operation: "PUT /a".into(), what: String::new(), hop: None });
         for (fault, is_alike, is_confined, steps, is_skipped) in [
             ("stop", true, true, "1", true),
             ("stop", false, true, "1", false),
@@ -385,7 +385,8 @@ mod tests {
     /// One without an operation in its `id` is about the whole system.
     fn experiment(id: &str) -> Question {
         let operation = id.split_once(':').map(|(first, _)| first).filter(|first| first.contains(' '));
-        let topic = operation.map(|name| judge::Topic { operation: name.into(), what: String::new() });
+        let topic =
+            operation.map(|name| judge::Topic { operation: name.into(), what: String::new(), hop: None });
         Question::of_experiment(&judge::Experiment { id: id.into(), topic, ..Default::default() })
     }
 

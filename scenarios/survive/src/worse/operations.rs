@@ -291,7 +291,7 @@ mod tests {
         let old = study(&[("PUT /a", "1"), ("PUT /a/b", "2")]);
         let operations = Operations::of(&old, &study(&[("PUT /a", "1"), ("PUT /a/c", "2"), ("PUT /d", "1")]));
         let old_id = |operation: &str, rest: &str| {
-            let topic = Some(judge::Topic { operation: operation.into(), what: String::new() });
+            let topic = Some(judge::Topic { operation: operation.into(), what: String::new(), hop: None });
             let experiment =
                 judge::Experiment { id: format!("{operation}:{rest}"), topic, ..Default::default() };
             operations.old_id(&Question::of_experiment(&experiment))

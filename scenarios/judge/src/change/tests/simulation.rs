@@ -27,10 +27,11 @@ const NODES: [&str; 8] = ["db-1", "old-1", "old-2", "new-1", "new-2", "control-1
 const VERSIONS: [(Version, &str); 3] =
     [(Version::Old, "old"), (Version::New, "new"), (Version::Control, "control")];
 /// Those that the judge reads beside the clients' own.
-const JUDGES_SETTINGS: [&str; 7] = [
+const JUDGES_SETTINGS: [&str; 8] = [
     "workload.cache-urls",
     "workload.compared",
     "workload.description",
+    "workload.examples",
     "workload.prepare",
     "workload.published",
     "workload.rules",

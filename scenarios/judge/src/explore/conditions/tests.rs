@@ -37,7 +37,7 @@ fn harm(condition: Condition, is_over_limit: fn(Usage) -> bool) -> Option<String
         };
         sim::control::spawn(node("old", 0), serve(status));
         let shell: crate::observe::Shell = Box::new(|_| unreachable!("no command runs"));
-        let lab = Lab::open(deployment, None, true, Box::pin(async {}), &shell).await.unwrap();
+        let lab = Lab::open(deployment, &Default::default(), true, Box::pin(async {}), &shell).await.unwrap();
         lab.under(&condition).await.unwrap().strain.unwrap().tolerances
     });
     assert!(rows.iter().any(|row| row.sent > 0), "{rows:?}");

@@ -5,6 +5,7 @@ use crate::explore::circumstances::Prelude;
 use crate::explore::strikes::Fault;
 use crate::observe::step::{Address, Kind as StepKind, Step};
 use crate::requests;
+use crate::study::Hop;
 use catalogue::Kind as QuestionKind;
 use std::collections::BTreeSet;
 
@@ -24,6 +25,7 @@ impl<'a> Lister<'a> {
             |index: &usize| operations.exchanges[*index].path.iter().filter(|step| is_hit(step)).count();
         let exchange = self.operation.exchanges.iter().copied().rev().max_by_key(count).unwrap_or_default();
         let path = &operations.exchanges[exchange].path;
+        let has_job = operations.exchanges[exchange].has_job();
         let hit = Vec::from_iter((0..path.len()).filter(|at| is_hit(&path[*at])));
         for (position, at) in hit.iter().copied().enumerate() {
             let step @ Step { from, to, words, .. } = &path[at];
@@ -63,10 +65,7 @@ impl<'a> Lister<'a> {
             let is_partial = hit[..position].iter().any(|earlier| path[*earlier].is_lasting);
             let is_last = hit[position + 1..].iter().all(|later| path[*later].from != *from);
             let has_replica = application.nodes(from).len() > 1;
-            let is_overtaken = is_partial
-                && step.is_lasting
-                && !step.is_background
-                && operations.exchanges[exchange].has_job();
+            let is_overtaken = is_partial && step.is_lasting && !step.is_background && has_job;
             let needs_power_loss = self.is_first_answered(path, &hit[position..]);
             let own = faults(step, is_partial, is_last, has_replica)
                 .into_iter()
@@ -81,10 +80,20 @@ impl<'a> Lister<'a> {
                 faults(step, is_partial, !is_last, has_replica).into_iter().map(|(fault, _)| (fault, SPARE));
             for (fault, rank) in own.chain(self.of_role(path, at)).chain(spare) {
                 self.add_fault(Kind::Fault { exchange, at, fault }, (step, &again), fault, rank);
+                self.mark_last((position, step, &again), has_job, fault);
             }
         }
         self.of_lookups(exchange, &hit);
         self.of_links();
+    }
+
+    /// Tells the last experiment the hop that its `fault` hits. A stop before the answer only tests serving.
+    fn mark_last(&mut self, (position, step, again): (usize, &Step, &str), has_job: bool, fault: Fault) {
+        let hits_work = self.operation.is_write && (fault != Fault::Stop || step.is_background);
+        if let Some(topic) = self.all.last_mut().and_then(|last| last.experiment.topic.as_mut()) {
+            let (from, to, words) = (step.from.clone(), step.to.clone(), format!("{}{again}", step.words));
+            topic.hop = hits_work.then_some(Hop { position, from, to, words, has_job });
+        }
     }
 
     /// Whether the first of the steps `rest` is its request's last commit, and the first such one of its store. That gets a power

@@ -5,7 +5,7 @@ use super::capture::Capture;
 use super::template::{Template, unescaped};
 use super::{Body, CLEAR_COOKIES, Cause, Entry, Options};
 use crate::requests::RUN;
-use crate::requests::multipart::Part;
+use crate::requests::multipart::{self, Part};
 use base64::Engine;
 use std::time::Duration;
 
@@ -14,17 +14,6 @@ const TIMER_MAX: Duration = Duration::from_secs(60);
 /// Options that change nothing in what the application gets here.
 const IGNORED: &str = "cacert cert compressed connect-timeout connect-to http1.0 http1.1 http2 http3 insecure ipv4 ipv6 key \
     limit-rate max-redirs max-time output path-as-is pinnedpubkey proxy resolve verbose verbosity very-verbose";
-const MEDIA: [(&str, &str); 9] = [
-    ("gif", "image/gif"),
-    ("jpg", "image/jpeg"),
-    ("jpeg", "image/jpeg"),
-    ("png", "image/png"),
-    ("svg", "image/svg+xml"),
-    ("txt", "text/plain"),
-    ("html", "text/html"),
-    ("pdf", "application/pdf"),
-    ("xml", "application/xml"),
-];
 
 /// Reads the file with this name, which is relative to the Hurl file.
 pub(crate) type Reader<'a> = &'a dyn Fn(&str) -> Result<Vec<u8>, String>;
@@ -303,12 +292,8 @@ impl<'a> Parser<'a> {
             return Ok((name, part, Some(Template::parse(value, unescaped)?)));
         };
         let path = unescaped(path.trim());
-        let known =
-            MEDIA.iter().find(|(suffix, _)| path.rsplit('.').next() == Some(suffix)).map(|(_, media)| *media);
-        let media = Some(media.trim())
-            .filter(|media| !media.is_empty())
-            .or(known)
-            .unwrap_or("application/octet-stream");
+        let media =
+            Some(media.trim()).filter(|media| !media.is_empty()).unwrap_or(multipart::media_of(&path));
         let file = Some((path.rsplit('/').next().unwrap_or_default().to_owned(), media.to_owned()));
         Ok((name, Part { file, content: (self.read)(&path)?, ..part }, None))
     }
