@@ -4,6 +4,9 @@ use sim::text::{counted, harmless};
 use survive::answer::late_words;
 use survive::hops::{Counts, Route};
 
+/// A commit may name many writes.
+const WORDS_MAX: usize = 48;
+
 /// Such as `POST /orders: nothing lost or doubled in 14 gaps`.
 pub(super) fn sentence(Route { operation, total, latest, .. }: &Route<'_>) -> String {
     let gaps = counted(total.judged(), "gap");
@@ -33,7 +36,13 @@ pub(super) fn table(route: &Route<'_>) -> Vec<Vec<String>> {
     let rows = route.hops.iter().map(|(hop, Counts { once, lost, doubled, late, other, not_judged })| {
         let cell =
             |count: &usize| if *count == 0 { super::words::NOTHING.to_owned() } else { count.to_string() };
-        let name = harmless(&format!("{} → {}: {}", hop.from, hop.to, hop.words));
+        let (words, rest) = hop.words.split_at(hop.words.floor_char_boundary(WORDS_MAX));
+        let name = harmless(&format!(
+            "{} → {}: {words}{}",
+            hop.from,
+            hop.to,
+            if rest.is_empty() { "" } else { "…" }
+        ));
         row(name, [once, lost, doubled, late, not_judged, other].map(cell))
     });
     [row("hop".to_owned(), head)].into_iter().chain(rows).collect()

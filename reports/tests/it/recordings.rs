@@ -1,6 +1,7 @@
 //! Hurl files and `record`, and the stores that aren't SQL servers or Redis, on small systems whose bugs are switched on.
 #![expect(clippy::unwrap_used, clippy::disallowed_methods, reason = "a test may panic, and has files")]
 
+mod accepted;
 mod branches;
 mod disks;
 mod formats;

@@ -21,6 +21,9 @@ pub struct Study {
     /// The roles that work for those requests. One may call nobody, and share a volume instead.
     #[serde(default)]
     pub working: Vec<String>,
+    /// The workers whose jobs leave nothing that can be seen.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub silent: BTreeSet<String>,
     /// The files and pages of the repository from which hogwash has taken requests.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub sources: Vec<String>,

@@ -532,3 +532,31 @@ pub fn seconds(nanoseconds: u64) -> String {
         length(nanoseconds)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_outage_of_a_single_replica_is_spared() {
+        let severity = |replicas: usize, kind: Kind, is_outage: bool| {
+            let plan = crate::plan_of(&format!("[nodes]\napi = {{ run = 'true', count = {replicas} }}"));
+            let mut answer = Answer {
+                id: kind.about("api>db:COMMIT").of("POST /").to_string(),
+                topic: Some(judge::Topic { operation: "POST /".into(), what: String::new(), hop: None }),
+                roles: vec!["api".to_owned()],
+                outcome: Outcome::Failed,
+                broken: vec![Broken { is_outage, ..Broken::default() }],
+                ..Answer::default()
+            };
+            answer.spare_one_replica(&crate::roles::all(&plan));
+            answer.severity().unwrap()
+        };
+        assert_eq!(severity(1, Kind::Stop, true), Severity::Low);
+        for (replicas, kind, is_outage) in
+            [(2, Kind::Stop, true), (1, Kind::Stop, false), (1, Kind::CrashAfter, true)]
+        {
+            assert_eq!(severity(replicas, kind, is_outage), Severity::High);
+        }
+    }
+}

@@ -55,6 +55,9 @@ impl Finding<'_> {
 /// A damage, its fault or step, and for a race the part that it harms most.
 type Harm<'a> = (Damage, &'a str, Option<&'a Part>);
 
+/// The role that holds a job, and for a worker that loses it the key of the step that has taken it.
+type Holder<'a> = (&'a str, &'a str);
+
 /// A cause, as one answer shows it.
 struct Sign<'a> {
     answer: &'a Answer,
@@ -76,17 +79,16 @@ impl<'a> Sign<'a> {
         if self.answer.is_unavoidable { Severity::Low } else { own }
     }
 
-    /// If a fault at a hop has lost or doubled a job: the role that held it then, and the place of that hop.
-    fn holder(&self) -> Option<(usize, &'a str)> {
+    /// If a fault at a hop has lost or doubled a job: the place of that hop, and who held the job then.
+    fn holder(&self) -> Option<(usize, Holder<'a>)> {
         let hop = self.answer.topic.as_ref()?.hop.as_ref().filter(|hop| hop.has_job)?;
-        matches!(self.damage()?.0, Damage::Lost | Damage::HalfDone | Damage::DoneTwice).then_some(())?;
-        Some(if self.hits_carrier() { (usize::MAX, &hop.to) } else { (hop.position, &hop.from) })
-    }
-
-    /// Whether its fault hits the store or broker that has taken the work, and not the program that sends it.
-    fn hits_carrier(&self) -> bool {
-        released::id(self.answer)
-            .is_some_and(|id| matches!(id.kind, Kind::CalleeCrashes | Kind::PowerLossAtStep))
+        let is_loss = matches!(self.damage()?.0, Damage::Lost | Damage::HalfDone);
+        (is_loss || self.damage()?.0 == Damage::DoneTwice).then_some(())?;
+        let taking = self.story().filter(|_| is_loss).and_then(Story::taking).unwrap_or_default();
+        Some(match released::id(self.answer)?.kind {
+            Kind::CalleeCrashes | Kind::PowerLossAtStep => (usize::MAX, (&hop.to, "")),
+            _ => (hop.position, (&hop.from, taking)),
+        })
     }
 
     fn class(&self) -> Class {
@@ -219,20 +221,23 @@ fn explains(one: &[Sign<'_>], other: &[Sign<'_>]) -> bool {
     other.iter().all(|theirs| one.iter().any(|own| own.explains(theirs)))
 }
 
-/// Divides the signs of one damage by the role that held the work, since each needs a cure of its own. The first role keeps the key.
+/// Divides the signs of one damage by who held the job, since each needs a cure of its own. The first keeps the key.
 fn by_holder(signs: Vec<Sign<'_>>) -> Vec<Vec<Sign<'_>>> {
-    let mut holders: Vec<&str> = Vec::new();
-    for (_, role) in BTreeSet::from_iter(signs.iter().filter_map(Sign::holder)) {
-        holders.extend((!holders.contains(&role)).then_some(role));
+    let mut holders: Vec<Holder<'_>> = Vec::new();
+    for (_, holder) in BTreeSet::from_iter(signs.iter().filter_map(Sign::holder)) {
+        holders.extend((!holders.contains(&holder)).then_some(holder));
     }
     let mut groups = Vec::from_iter((0..holders.len().max(1)).map(|_| Vec::new()));
     for mut sign in signs {
-        // A fault under load names the role that it hits.
-        let role = sign.holder().map(|(_, role)| role).or(sign.answer.roles.first().map(String::as_str));
-        let at = holders.iter().position(|own| Some(*own) == role).unwrap_or(0);
+        // A fault under load only names the role that it hits.
+        let is_own = |own: &Holder<'_>| match sign.holder() {
+            Some((_, holder)) => *own == holder,
+            None => sign.answer.roles.iter().any(|role| role == own.0),
+        };
+        let at = holders.iter().position(is_own).unwrap_or(0);
         if at > 0 {
-            sign.symptom.cause =
-                Cause::Law { cause: format!("{}:{}", sign.symptom.cause.key(), holders[at]) };
+            let key = format!("{}:{}:{}", sign.symptom.cause.key(), holders[at].0, holders[at].1);
+            sign.symptom.cause = Cause::Law { cause: key.trim_end_matches(':').to_owned() };
         }
         groups[at].push(sign);
     }

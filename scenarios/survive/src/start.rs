@@ -100,6 +100,9 @@ pub struct Start {
     /// The roles that recorded requests pass.
     #[serde(skip)]
     pub(crate) recorded: BTreeSet<String>,
+    /// Those of them whose jobs leave nothing that can be seen.
+    #[serde(skip)]
+    pub(crate) silent: BTreeSet<String>,
     /// Which parts of the map its requests can test.
     #[serde(skip_serializing_if = "Books::is_empty")]
     pub books: Books,

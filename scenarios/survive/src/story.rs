@@ -180,7 +180,10 @@ pub(crate) fn headline<'a>(comparison: &'a Comparison, verdict: &Verdict) -> (&'
             };
             (operation, format!("race between {rivals}: {gist}"))
         }
-        (damage, _) => (operation, damage.sentence(operation)),
+        (damage, _) => {
+            let carrier = fixes::crashed_carrier(comparison).map(|role| format!(", if {role} crashes"));
+            (operation, damage.sentence(operation) + &carrier.unwrap_or_default())
+        }
     };
     headline[..1].make_ascii_uppercase();
     (subject, headline)
@@ -245,6 +248,12 @@ impl Story {
         let mut steps = Vec::from_iter(self.steps.iter().rev().filter(|step| step.weight < Weight::Context));
         steps.sort_by_key(|step| step.weight);
         steps
+    }
+
+    /// The key of its cause, if that is a step of a job.
+    pub(crate) fn taking(&self) -> Option<&str> {
+        let cause = self.steps.iter().find(|step| step.weight == Weight::Cause)?;
+        cause.id.strip_prefix(&cause.actor)?.split(':').nth(1)
     }
 
     /// The line to look at first: in the application's own code, if any of its key steps comes from there.

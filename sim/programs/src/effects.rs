@@ -33,7 +33,7 @@ pub(crate) const COMPARED: &str = "workload.compared";
 /// The setting with the time that effects may take.
 pub const WITHIN: Setting = Setting {
     name: "workload.effects-within",
-    why: "for `app` and `messages`: how long after a fault the effects of a request or message may be missing",
+    why: "for `app` and `messages`: how long after a fault the effects of a request or message may be missing; unless it is set, those of a request get hours more",
     default: "120s",
     kind: SettingKind::Duration,
 };

@@ -37,8 +37,9 @@ pub(crate) fn survey(program: &Program, arguments: &FuzzArgs) -> Option<Result<E
         program,
         &format!("{about}, so hogwash follows it in a survey, as `{} survive` does", program.call()),
     );
-    let FuzzArgs { set, errors_for, compose, campaign, base, .. } = arguments.clone();
-    let (system, seed) = (word.clone(), seed.unwrap_or(base));
+    let (set, compose, campaign) =
+        (arguments.set.clone(), arguments.compose.clone(), arguments.campaign.clone());
+    let (system, seed, errors_for) = (word.clone(), seed.unwrap_or(arguments.base), arguments.errors_for);
     Some(survive(
         program,
         &SurviveArgs { system, seed, set, errors_for, compose, campaign, ..SurviveArgs::default() },

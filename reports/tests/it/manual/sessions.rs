@@ -28,6 +28,7 @@ const NEEDS: &[(&str, &[&str])] = &[
     ("clients/libraries", &["python3"]),
     ("curl ", &["curl"]),
     ("systems/checkout", &["python3", "redis-server"]),
+    ("systems/invoices", &["python3", "redis-server"]),
     ("systems/contacts", &["python3"]),
     ("systems/wallets", &["python3"]),
     ("systems/pipeline", &["python3", "redis-server"]),

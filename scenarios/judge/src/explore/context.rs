@@ -158,7 +158,7 @@ impl Scene<'_> {
             sources: self.reads.iter().map(source).collect(),
             operations: names.iter().map(ToString::to_string).collect(),
             keyed: parts_with(&trial, is_keyed),
-            of_jobs: self.of_jobs(),
+            of_jobs: operations.of_job(self.recorded(0)),
             masked: parts_with(&trial, has_secret),
             ..Context::default()
         };
@@ -186,16 +186,6 @@ impl Scene<'_> {
             setup,
             ..Comparison::new(operation, disturbance, trial)
         }
-    }
-
-    /// See [`Context::of_jobs`].
-    fn of_jobs(&self) -> BTreeSet<String> {
-        let (recorded, operations) = (self.recorded(0), &self.lab.operations);
-        let awaited = recorded.path.iter().filter(|step| step.is_write && !step.is_background);
-        let own = BTreeSet::from_iter(awaited.flat_map(|step| operations.targets(step)));
-        let parts =
-            recorded.entries.iter().chain(&recorded.expiring).map(|entry| entry.part.name().to_owned());
-        parts.filter(|name| recorded.has_job() && !own.contains(name)).collect()
     }
 
     /// The tables that any request like `read` queries. One may have found all in a cache.

@@ -67,6 +67,10 @@ impl Lab {
         if let Disturbance::Fault { tries_ns: own, .. } = &mut comparison.disturbance {
             *own = tries_ns;
         }
+        let is_silent = path[at].is_background && self.operations.has_silent_job(self.exchange(exchange));
+        comparison.context.unseen.extend(
+            is_silent.then(|| format!("the job of {} leaves nothing that can be seen", path[at].from)),
+        );
         // Up to 0.7.0, only a role's last write got a power loss.
         comparison.setup.is_new_check |= fault == Fault::PowerLoss
             && path[at + 1..].iter().any(|later| {

@@ -32,6 +32,7 @@ impl Lab {
         let (is_home_broken, is_home_refused) = (home == Ok(500), home == Ok(400));
         let mut study = Study {
             notes: notes.clone(),
+            silent: self.operations.silent_workers(),
             sources: self.lesson.collected.sources.clone(),
             is_home_broken,
             is_home_refused,
@@ -39,6 +40,9 @@ impl Lab {
             failed_jobs: self.failed_jobs(),
             ..Study::default()
         };
+        study.notes.extend(study.silent.iter().map(|role| {
+            format!("the jobs of {role} aren't judged, since they leave no row, key, file or call: show a request whose job does")
+        }));
         let pairs = application.wire.borrow().pairs.clone();
         study.links = self.with_twins(pairs);
         study.notes.extend(application.store_roles.is_empty().then(|| {

@@ -9,7 +9,7 @@ use std::time::Duration;
 /// No lease of a usual queue is longer.
 const HORIZON: Duration = Duration::from_secs(12 * 3600);
 /// The most [work](work_done) for time that really passes. After that, the clocks are set ahead: that ends leases, and costs nothing.
-const WORK_MAX: u64 = 300_000;
+const WORK_MAX: u64 = 150_000;
 /// The time between two looks at the work done, and that for which programs run after a step of the clocks.
 const SLICE: Duration = Duration::from_secs(15);
 

@@ -175,6 +175,42 @@ impl Operations {
         operations
     }
 
+    /// The parts that only the job of `exchange` changes.
+    pub(crate) fn of_job(&self, exchange: &Exchange) -> BTreeSet<String> {
+        let awaited = exchange.path.iter().filter(|step| step.is_write && !step.is_background);
+        let own = BTreeSet::from_iter(awaited.flat_map(|step| self.targets(step)));
+        let parts =
+            exchange.entries.iter().chain(&exchange.expiring).map(|entry| entry.part.name().to_owned());
+        parts.filter(|name| exchange.has_job() && !own.contains(name)).collect()
+    }
+
+    /// Whether the job of `exchange` only passes through its queue, so that nothing shows whether it has run.
+    pub(crate) fn has_silent_job(&self, exchange: &Exchange) -> bool {
+        let mut steps = exchange.path.iter().filter(|step| step.is_background);
+        let is_changed = |name: &String| {
+            exchange.entries.iter().chain(&exchange.expiring).any(|entry| entry.part.name() == name)
+        };
+        let is_of_queue = |step: &Step| {
+            let may_leave_something =
+                step.is_write && (step.is_sql || self.targets(step).iter().any(is_changed));
+            matches!(step.kind, Kind::Take | Kind::Message | Kind::Sql) && !may_leave_something
+        };
+        steps.clone().any(|step| step.kind == Kind::Take)
+            && steps.all(is_of_queue)
+            && self.of_job(exchange).is_empty()
+    }
+
+    /// The workers all of whose jobs are silent.
+    pub(crate) fn silent_workers(&self) -> BTreeSet<String> {
+        let roles = |is_silent: bool| {
+            let exchanges = self.exchanges.iter().filter(|one| self.has_silent_job(one) == is_silent);
+            let steps =
+                exchanges.flat_map(|one| &one.path).filter(|step| !is_silent || step.kind == Kind::Take);
+            BTreeSet::from_iter(steps.map(|step| step.from.clone()))
+        };
+        &roles(true) - &roles(false)
+    }
+
     pub(crate) fn is_routine(&self, step: &Step) -> bool {
         self.routine.contains(&step.key)
     }

@@ -26,8 +26,11 @@ impl System<'_> {
         let are_reads_enough = has_pages(declared)
             || judge::has_recording(declared)
             || stand_ins::replace_application(&self.plan, &start.usage);
-        let judged =
-            if workload.is_application() { &start.usage.roles | &start.recorded } else { BTreeSet::new() };
+        let judged = if workload.is_application() {
+            &(&start.usage.roles | &start.recorded) - &start.silent
+        } else {
+            BTreeSet::new()
+        };
         start.books = Accountant::of_survey(judged, only_reads && !are_reads_enough).books(&plan);
     }
 }

@@ -270,6 +270,7 @@ impl Start {
         self.effects.clone_from(&study.operations);
         self.experiments.clone_from(&study.experiments);
         self.sources.clone_from(&study.sources);
+        self.silent.clone_from(&study.silent);
         let gap = |one: &Experiment| {
             Some(Gap { id: one.id.clone(), topic: one.topic.clone().filter(|topic| topic.hop.is_some())? })
         };

@@ -29,7 +29,6 @@ pub(super) fn usual(
     };
     let of_consumer =
         matches!(damage, Damage::Lost | Damage::HalfDone).then(|| of_consumer(events)).flatten();
-    let is_by_carrier = matches!(&comparison.setup.schedule, Schedule::Fault { fault, .. } if fault == Kind::CalleeCrashes.word());
     match (damage, &comparison.disturbance) {
         (_, Disturbance::Circumstance { what: Circumstance::Lag(_), .. }) => {
             "read what was just written from the primary, pass the values on with the job, or wait until the replica has that commit"
@@ -37,7 +36,7 @@ pub(super) fn usual(
         (Damage::HalfDone | Damage::Lost, _) if super::steps::is_overtaken(events) => {
             "a job has overtaken its request: queue it only after these writes, or check its state and write in one atomic step"
         }
-        (Damage::HalfDone | Damage::Lost, _) if is_by_carrier => {
+        (Damage::HalfDone | Damage::Lost, _) if crashed_carrier(comparison).is_some() => {
             "let the broker keep what it has confirmed on disk: with durable queues and persistent messages, or with an append-only file"
         }
         _ if of_consumer.is_some() => of_consumer.unwrap_or_default(),
@@ -89,6 +88,12 @@ pub(super) fn usual(
         }
         (damage, _) => of_operation(&comparison.operation, damage),
     }
+}
+
+/// The broker that the fault hits while a job waits in it.
+pub(super) fn crashed_carrier(comparison: &Comparison) -> Option<&str> {
+    let Schedule::Fault { fault, at } = &comparison.setup.schedule else { return None };
+    (fault == Kind::CalleeCrashes.word()).then_some(&at.to)
 }
 
 /// The fix for a loss, if the fault has hit a program after it took a message. It depends on how that was taken.

@@ -210,20 +210,19 @@ impl<'a> Teller<'a> {
             .collect()
     }
 
-    /// If a worker loses its job at the `held` call: its last write before, after which nobody else would do that job.
+    /// If a worker loses its job at the `held` call: its last write up to there, after which nobody else would do that job.
     fn taking(&self, events: &[Event], held: usize) -> Option<usize> {
         let is_fault =
             matches!(self.comparison.disturbance, Disturbance::Fault { .. }) && !is_overtaken(events);
         let call = events[held].call.as_ref().filter(|call| self.is_loss && is_fault && call.is_held)?;
         let is_of_job = |at: usize, other: &Call| events[at].actor.is_none() && other.from == call.from;
-        // A take that is held has happened.
-        (is_of_job(held, call) && !(call.end == End::Done && call.is_lasting)).then_some(())?;
-        let own = || calls(&events[..held]).filter(|(at, other)| is_of_job(*at, other));
-        let (at, last) =
-            own().rfind(|(_, other)| other.is_lasting && !matches!(other.end, End::Failed(_)))?;
-        own()
-            .rfind(|(earlier, other)| *earlier < at && other.is_write && last.is_commit)
-            .map_or(Some(at), |(at, _)| Some(at))
+        is_of_job(held, call).then_some(())?;
+        let own = |end: usize| calls(&events[..end]).filter(move |(at, other)| is_of_job(*at, other));
+        let (at, last) = own(held + 1).rfind(|(at, other)| {
+            other.is_lasting
+                && if *at == held { other.end == End::Done } else { !matches!(other.end, End::Failed(_)) }
+        })?;
+        Some(own(at).rfind(|(_, other)| last.is_commit && other.is_write).map_or(at, |(at, _)| at))
     }
 
     /// `keys` are those of the key steps, which matter also where another actor takes them.
@@ -266,6 +265,12 @@ impl<'a> Teller<'a> {
             *at < fault || events[*at].actor.is_some() || is_short || is_late || changes(call)
         });
         context.retain(|(_, call)| is_short || rank(call) < if has_overlap(self.comparison) { 4 } else { 5 });
+        // A worker that has lost its job only starts again.
+        let is_lost_job =
+            events.get(cause).is_some_and(|event| event.actor.is_none()) && self.is_loss && !is_late;
+        context.retain(|(at, call)| {
+            !is_lost_job || *at < fault || events[*at].actor.is_some() || rank(call) < 3
+        });
         // A worker's loop repeats its calls.
         let mut seen = BTreeSet::new();
         context.retain(|(at, call)| events[*at].actor.is_some() || seen.insert((&call.from, &call.key)));
