@@ -118,3 +118,47 @@ impl Project {
         self.services.iter().filter(is_worker).map(Service::role).collect()
     }
 }
+
+#[cfg(test)]
+#[expect(clippy::disallowed_methods, reason = "a repository is files")]
+mod tests {
+    use crate::{Project, Selection};
+
+    /// The scenario of a repository with these files.
+    fn scenario(files: &[(&str, &str)]) -> String {
+        let folder = tempfile::tempdir().unwrap();
+        for (name, text) in files {
+            std::fs::create_dir_all(folder.path().join(name).parent().unwrap()).unwrap();
+            std::fs::write(folder.path().join(name), text).unwrap();
+        }
+        Project::read(&folder.path().join("compose.yaml"), &Selection::default())
+            .unwrap()
+            .scenario(folder.path())
+    }
+
+    const SERVICES: &str = "services:
+      api: { image: python, command: python3 a.py, ports: ['4001:8000', '4443:443'] }
+      history: { image: python, command: python3 b.py, ports: ['4002:8000'] }
+      queue: { image: redis, ports: ['6379:6379'] }\n";
+    const WRITE: &str = "curl -d a=b localhost:4001";
+
+    #[test]
+    fn only_the_own_files_with_requests_are_listed_and_a_readme_comes_first() {
+        let files = [
+            ("compose.yaml", SERVICES),
+            ("Makefile", WRITE),
+            ("README.md", WRITE),
+            ("INSTALL.md", "curl -fsSL https://example.com/install.sh | sh"),
+            ("tests/a.http", "POST http://localhost:4002/a"),
+            ("history/docs/api.json", r#"{"openapi": "3.0.0", "paths": {}}"#),
+            ("node_modules/other/README.md", WRITE),
+            ("other/compose.yaml", SERVICES),
+            ("other/README.md", WRITE),
+        ];
+        let text = scenario(&files);
+        assert!(text.contains("README.md\nMakefile\ntests/a.http\nhistory/docs/api.json\""), "{text}");
+        assert!(text.contains("published = \"4001 4443 4002=history:8000\""), "{text}");
+        let named = format!("{SERVICES}x-hogwash: {{ traffic: ./smoke.sh }}");
+        assert!(!scenario(&[("compose.yaml", &named), ("README.md", WRITE)]).contains("examples"));
+    }
+}

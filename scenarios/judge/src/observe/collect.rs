@@ -29,7 +29,7 @@ pub(super) struct Candidates {
     /// Each with where it is from, and the ports that may serve it.
     descriptions: Vec<(String, Api, Vec<Option<u16>>)>,
     leads: Vec<Lead>,
-    pub(super) notes: Vec<String>,
+    notes: Vec<String>,
 }
 
 impl Candidates {
@@ -63,13 +63,30 @@ fn is_work(exchange: &Exchange) -> bool {
 
 impl Application {
     /// Whether it looks for requests by itself. Two versions must get the same ones.
-    pub(super) fn collects(&self) -> bool {
+    fn collects(&self) -> bool {
         let has = |name| !self.deployment.setting(name).is_empty();
         !self.is_rehearsed && !self.is_compared() && (has(EXAMPLES) || !has(DESCRIPTION))
     }
 
+    /// The description of the front, and what else may bring work; not both are empty.
+    pub(super) async fn untried(&self) -> Result<(Option<Api>, Candidates), Failure> {
+        let described = match self.description().await {
+            Err(Failure::NoDescription) if self.collects() => None,
+            described => Some(described?),
+        };
+        let candidates =
+            if self.collects() { self.candidates(described.is_some()).await? } else { Candidates::default() };
+        match (&described, &candidates.notes[..]) {
+            (None, []) if candidates.is_empty() => Err(Failure::NoDescription),
+            (None, _) if candidates.is_empty() => {
+                Err(Failure::NoWork { refusals: Vec::new(), notes: candidates.notes })
+            }
+            _ => Ok((described, candidates)),
+        }
+    }
+
     /// All but the description of the front, which may be `described`.
-    pub(super) async fn candidates(&self, is_described: bool) -> Result<Candidates, Failure> {
+    async fn candidates(&self, is_described: bool) -> Result<Candidates, Failure> {
         let (mut all, ports) = (Candidates::default(), self.front.ports());
         let mut examples: Vec<(Example, Lead)> = Vec::new();
         for (file, shown) in shown::files(self.deployment.setting(EXAMPLES)).iter().enumerate() {

@@ -2,7 +2,6 @@
 //!
 //! Each run makes it anew, so an experiment sends a request as it was, with the IDs and tokens that are valid in that state.
 
-use super::collect::Candidates;
 use super::command::{Asked, Localhost, Running};
 use super::exchange::{Exchange, Label, Line};
 use super::step::Step;
@@ -156,23 +155,6 @@ impl Application {
         self.watch_idle(&work.map(habit).collect(), Duration::ZERO).await.map_err(Failure::Down)?;
         self.usual = Some(Usual::of(&recording.exchanges));
         Ok(recording)
-    }
-
-    /// The description of the front, and what else may bring work; not both are empty.
-    async fn untried(&self) -> Result<(Option<Api>, Candidates), Failure> {
-        let described = match self.description().await {
-            Err(Failure::NoDescription) if self.collects() => None,
-            described => Some(described?),
-        };
-        let candidates =
-            if self.collects() { self.candidates(described.is_some()).await? } else { Candidates::default() };
-        match (&described, &candidates.notes[..]) {
-            (None, []) if candidates.is_empty() => Err(Failure::NoDescription),
-            (None, _) if candidates.is_empty() => {
-                Err(Failure::NoWork { refusals: Vec::new(), notes: candidates.notes })
-            }
-            _ => Ok((described, candidates)),
-        }
     }
 
     /// Spares the stores the hashing of passwords.

@@ -15,6 +15,7 @@ use base64::engine::general_purpose::STANDARD;
 use decode::cookies::{self, Jar, Policy};
 use decode::{HttpRequest, HttpResponse};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
+use serde_json::{Map, Value};
 use std::collections::BTreeMap;
 
 const BOUNDARY: &str = "------------------------hogwash0example";
@@ -214,14 +215,36 @@ impl Visitor {
 
     /// What an answer has given under a name like `name`.
     fn known(&self, name: &str) -> Option<String> {
-        let name = plain(name);
+        self.known_among(name, |_| true)
+    }
+
+    fn known_among(&self, name: &str, counts: impl Fn(&Given) -> bool) -> Option<String> {
+        let (name, latest) =
+            (plain(name), |fits: &dyn Fn(&Given) -> bool| self.latest(|given| counts(given) && fits(given)));
         // As `ORDER_ID` for the `id` that `/orders` has given.
         let kind = |given: &Given| name.strip_suffix(&given.field).filter(|_| !given.field.is_empty());
-        self.latest(|given| given.field == name)
-            .or_else(|| self.latest(|given| is_token(&name) && is_token(&given.field)))
-            .or_else(|| {
-                self.latest(|given| kind(given).is_some_and(|kind| plain(&given.path).contains(kind)))
-            })
+        latest(&|given| given.field == name)
+            .or_else(|| latest(&|given| is_token(&name) && is_token(&given.field)))
+            .or_else(|| latest(&|given| kind(given).is_some_and(|kind| plain(&given.path).contains(kind))))
+    }
+
+    /// The JSON `body` of a request to `path`, if a field such as `customerId` gets the ID that another path has given.
+    fn with_given_ids(&self, body: &[u8], path: &str) -> Option<Vec<u8>> {
+        let (mut fields, mut is_changed) = (serde_json::from_slice::<Map<String, Value>>(body).ok()?, false);
+        for (name, value) in
+            fields.iter_mut().filter(|(name, _)| name.len() > 2 && plain(name).ends_with("id"))
+        {
+            let id = self.known_among(name, |given| given.path != path.trim_end_matches('/'));
+            let new = match value {
+                Value::Number(_) => id.and_then(|id| id.parse().ok()).map(Value::Number),
+                Value::String(_) => id.map(Value::String),
+                _ => None,
+            };
+            if let Some(new) = new.filter(|new| new != value) {
+                (*value, is_changed) = (new, true);
+            }
+        }
+        is_changed.then(|| Value::Object(fields).to_string().into_bytes())
     }
 
     fn value(&self, name: &str) -> String {
@@ -285,7 +308,8 @@ impl Visitor {
             .as_deref()
             .or(account)
             .map(|login| format!("Basic {}", STANDARD.encode(text(login))));
-        let cookies = self.jar.header(target.split('?').next().unwrap_or_default());
+        let path = target.split('?').next().unwrap_or_default();
+        let (cookies, body) = (self.jar.header(path), self.with_given_ids(&body, path).unwrap_or(body));
         let implied = [
             ("host", host),
             ("accept", Some("*/*".to_owned())),

@@ -1,7 +1,7 @@
 """`POST /orders` queues an order, and a worker writes its invoice. `TAKE` says how the worker takes its jobs.
 
 The bugs are model-made. `pop`: a crash loses the job. `poll`: the same, with a look every 10 s.
-`expiring`: the same, and the invoice is kept for a day. `lease` is correct: a job is put back after five minutes.
+`expiring`: the same, and the invoice is kept for a day. `lease` loses none: a job is put back after five minutes.
 """
 
 import json

@@ -99,6 +99,7 @@ fn answers_fill_the_placeholders_and_replace_the_ids_of_a_document() {
             "curl localhost/orders/:id -H 'Authorization: Bearer eyJ...'",
             "GET /orders/41 [authorization: Bearer t7]",
         ),
+        (r#"curl localhost/pay -d '{"itemId": 1}'"#, r#"POST /pay {"itemId":9}"#),
         ("curl localhost/orders/1234/items -H \"X-Token: $TOKEN\"", "GET /orders/41/items [x-token: t7]"),
         (
             "curl localhost/pay -d \"{\\\"order\\\": $ORDER_ID, \\\"text\\\": \\\"<b>\\\"}\"",
