@@ -46,15 +46,12 @@ pub(crate) fn survey(program: &Program, arguments: &FuzzArgs) -> Option<Result<E
     ))
 }
 
-/// Whether a flag has no meaning for a survey, or names a file in the format of batches.
+/// Whether a flag has no meaning for a survey.
 fn is_for_batch(arguments: &FuzzArgs) -> bool {
-    let FuzzArgs { sweep, around, stalls, check_determinism, require_coverage, campaign, .. } = arguments;
+    let FuzzArgs { sweep, around, stalls, check_determinism, require_coverage, .. } = arguments;
     [sweep, around, stalls, check_determinism, require_coverage].contains(&&true)
         || arguments.seeds != FuzzArgs::default().seeds
         || !arguments.exclude.is_empty()
         || arguments.variant.is_some()
         || arguments.publish.is_some()
-        || campaign.shard.is_some()
-        || campaign.baseline.is_some()
-        || campaign.adopt.is_some()
 }
