@@ -3,6 +3,7 @@
 use catalogue::Kind;
 use decode::QueueCommand;
 use invariants::effects::Damage;
+use invariants::messages::Framework;
 use invariants::outcomes::{Change, Circumstance, Comparison, Delivery, Disturbance, FILES, Part, Schedule};
 use judge::timeline::{Call, Event};
 use std::collections::BTreeSet;
@@ -28,7 +29,7 @@ pub(super) fn usual(
         call.write.access.is_some() && parts.iter().any(|part| part.name().starts_with(&call.to))
     };
     let of_consumer =
-        matches!(damage, Damage::Lost | Damage::HalfDone).then(|| of_consumer(events)).flatten();
+        matches!(damage, Damage::Lost | Damage::HalfDone).then(|| of_consumer(comparison, events)).flatten();
     match (damage, &comparison.disturbance) {
         (_, Disturbance::Circumstance { what: Circumstance::Lag(_), .. }) => {
             "read what was just written from the primary, pass the values on with the job, or wait until the replica has that commit"
@@ -97,7 +98,7 @@ pub(super) fn crashed_carrier(comparison: &Comparison) -> Option<&str> {
 }
 
 /// The fix for a loss, if the fault has hit a program after it took a message. It depends on how that was taken.
-fn of_consumer(events: &[Event]) -> Option<&'static str> {
+fn of_consumer(comparison: &Comparison, events: &[Event]) -> Option<&'static str> {
     const TAKES: [&str; 7] = ["deliver", "get", "XREADGROUP", "XREAD", "XAUTOCLAIM", "XCLAIM", "message"];
     fn action(call: &Call) -> &str {
         call.words.split(' ').next().unwrap_or_default()
@@ -116,7 +117,11 @@ fn of_consumer(events: &[Event]) -> Option<&'static str> {
         calls.iter().filter(is_own).any(|call| ["ack", "XACK", "LREM"].contains(&action(call)));
     Some(match action(take) {
         _ if take.library.is_some() => {
-            "let the queue keep a job until it is done, and give the jobs of a dead worker to another (late acknowledgement)"
+            let later = calls[..held].iter().filter(is_own).skip_while(|call| !is_take(call)).skip(1);
+            let has_begun = later.filter(|call| !is_take(call)).any(|call| call.is_lasting);
+            of_framework(comparison, take, has_begun).unwrap_or(
+                "let the queue keep a job until it is done, and give the jobs of a dead worker to another (late acknowledgement)",
+            )
         }
         _ if is_acknowledged => {
             "acknowledge a message, or commit its offset, only after its effect is committed, and never after an error"
@@ -135,6 +140,25 @@ fn of_consumer(events: &[Event]) -> Option<&'static str> {
         }
         _ => "put back the jobs that are left in a worker's own list after a crash or an error",
     })
+}
+
+/// The fix in the words of the framework that made `take`. A job has begun once its worker has noted that it has it.
+fn of_framework(comparison: &Comparison, take: &Call, has_begun: bool) -> Option<&'static str> {
+    const ERRORS: [Kind; 6] = [
+        Kind::UnreachableAtStep,
+        Kind::AnswerLost,
+        Kind::Slow,
+        Kind::Silent,
+        Kind::Unavailable,
+        Kind::Declined,
+    ];
+    let framework = Framework::named(take.library.as_deref()?)?;
+    let is_error = matches!(&comparison.setup.schedule, Schedule::Fault { fault, .. } if ERRORS.iter().any(|kind| fault == kind.word()));
+    match framework.handover {
+        Some(fix) if !has_begun => Some(fix),
+        _ if is_error => framework.failed,
+        _ => framework.interrupted,
+    }
 }
 
 /// The fix for a loss, if the fault has hit a worker after it marked a row of its job.
