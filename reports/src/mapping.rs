@@ -75,7 +75,9 @@ impl Heard {
 
 /// The plan of the start of `scenario`, which has no faults, with these `overrides`. All seeds have the map of seed 0.
 fn plan(program: &Program, scenario: &Scenario, overrides: &[(String, String)]) -> Result<Plan> {
-    let plan = planner::plan(scenario, program.stack.as_ref(), None, 0, overrides)?;
+    let mut plan = planner::plan(scenario, program.stack.as_ref(), None, 0, overrides)?;
+    // That is a trouble too, and the roles that it may copy come with the faults.
+    plan.settings.remove(invariants::messages::SECOND_CONSUMER);
     crate::run::software::check_release(program, &plan)?;
     check(program, &plan)?;
     Ok(plan)

@@ -227,7 +227,8 @@ fn a_program_beside_all_flows_is_not_judged_and_its_shared_table_is() {
 fn the_map_is_the_same_in_any_folder_and_has_no_secret() {
     needs_programs!();
     let made = || {
-        Some(System::new(&["broker", "db"], &["producer", "consumer", "writer"], "")?.run(4)["map"].take())
+        let keys = "x-hogwash: { poison-messages: false }";
+        Some(System::new(&["broker", "db"], &["producer", "consumer", "writer"], keys)?.run(4)["map"].take())
     };
     let Some(map) = made() else { return };
     let text = map.to_string();

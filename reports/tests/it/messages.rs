@@ -156,8 +156,8 @@ fn a_total_shows_duplicates_and_one_line_accepts_them() {
 fn a_total_is_judged_before_poison_moves_it() {
     needs_programs!();
     if !is_missing("redis") {
-        Pipeline::new("counter", "poison-messages: true").says(
-            "run compose.yaml --seed 5",
+        Pipeline::new("counter", "poison-messages: true, accept-messages: halts orders").says(
+            FUZZ_COUNTER,
             1,
             &["messages of orders are doubled"],
         );

@@ -143,7 +143,9 @@ impl Project {
 pub(super) fn is_public(name: &str, value: &str) -> bool {
     let has_password = value.contains('@') || sim::secrets::password_fields(value).next().is_some();
     // One letter is a switch, whatever its name. Hiding it would garble all that tests print.
-    value.len() == 1 || is_harmless(name, value) || !has_password && OF_RUNTIMES.split_whitespace().any(|known| known == name)
+    value.len() == 1
+        || is_harmless(name, value)
+        || !has_password && OF_RUNTIMES.split_whitespace().any(|known| known == name)
 }
 
 /// The caller's variables that may be secrets. A shell or a build tool may have put them into a test's command or variables.
