@@ -1,7 +1,6 @@
 //! A disguise is a harmless change of a system. No disguised bug may pass, and no disguised twin may fail.
 #![expect(clippy::unwrap_used, reason = "a test ends where it cannot go on")]
 #![expect(clippy::disallowed_methods, reason = "tests write files of the machine")]
-#![expect(clippy::print_stderr, reason = "the test says how many systems aren't judged")]
 
 use crate::survive::is_missing;
 use sim::rng::Stream;
