@@ -115,7 +115,8 @@ def carry() -> None:
             for line in self.rfile:
                 verb, topic, body = line[:-1].split(b" ", 2)
                 if verb == b"~fetch":
-                    body = next((job for (own, job), due in jobs.copy().items() if own == topic and due < time.time()), b"")
+                    due = [job for (own, job), at in jobs.copy().items() if own == topic and at < time.time()]
+                    body = due[0] if due else b""
                 if verb == b"~strike":
                     jobs.pop((topic, body), None)
                 elif body:

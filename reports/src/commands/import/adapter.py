@@ -2,23 +2,24 @@
 
 import json
 import sys
+from typing import Any
 
 
 class Failed(Exception):
     """The request surely had no effect. After any other error, hogwash allows that it had one."""
 
 
-def connect(host, port):
+def connect(host: str, port: int) -> Any:
     """Returns a client for this one server, such as that of your client library."""
     raise NotImplementedError
 
 
-def put(client, key, value):
+def put(client: Any, key: str, value: str) -> None:
     """Stores the text `value`, and returns once the cluster has confirmed that."""
     raise NotImplementedError
 
 
-def get(client, key, local):
+def get(client: Any, key: str, local: bool) -> str | None:
     """Returns the text under `key`, or None. If `local`, a follower may answer from its own data."""
     raise NotImplementedError
 

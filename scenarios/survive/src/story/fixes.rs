@@ -28,8 +28,9 @@ pub(super) fn usual(
     let is_lost_by_sqlite = |call: &Call| {
         call.write.access.is_some() && parts.iter().any(|part| part.name().starts_with(&call.to))
     };
-    let of_consumer =
-        matches!(damage, Damage::Lost | Damage::HalfDone).then(|| of_consumer(comparison, events)).flatten();
+    let of_consumer = matches!(damage, Damage::Lost | Damage::HalfDone)
+        .then(|| of_consumer(events, fails_a_call(comparison)))
+        .flatten();
     match (damage, &comparison.disturbance) {
         (_, Disturbance::Circumstance { what: Circumstance::Lag(_), .. }) => {
             "read what was just written from the primary, pass the values on with the job, or wait until the replica has that commit"
@@ -97,8 +98,21 @@ pub(super) fn crashed_carrier(comparison: &Comparison) -> Option<&str> {
     (fault == Kind::CalleeCrashes.word()).then_some(&at.to)
 }
 
+/// Whether the fault makes a call fail, and ends no program.
+fn fails_a_call(comparison: &Comparison) -> bool {
+    const ERRORS: [Kind; 6] = [
+        Kind::UnreachableAtStep,
+        Kind::AnswerLost,
+        Kind::Slow,
+        Kind::Silent,
+        Kind::Unavailable,
+        Kind::Declined,
+    ];
+    matches!(&comparison.setup.schedule, Schedule::Fault { fault, .. } if ERRORS.iter().any(|kind| fault == kind.word()))
+}
+
 /// The fix for a loss, if the fault has hit a program after it took a message. It depends on how that was taken.
-fn of_consumer(comparison: &Comparison, events: &[Event]) -> Option<&'static str> {
+fn of_consumer(events: &[Event], is_error: bool) -> Option<&'static str> {
     const TAKES: [&str; 7] = ["deliver", "get", "XREADGROUP", "XREAD", "XAUTOCLAIM", "XCLAIM", "message"];
     fn action(call: &Call) -> &str {
         call.words.split(' ').next().unwrap_or_default()
@@ -119,7 +133,7 @@ fn of_consumer(comparison: &Comparison, events: &[Event]) -> Option<&'static str
         _ if take.library.is_some() => {
             let later = calls[..held].iter().filter(is_own).skip_while(|call| !is_take(call)).skip(1);
             let has_begun = later.filter(|call| !is_take(call)).any(|call| call.is_lasting);
-            of_framework(comparison, take, has_begun).unwrap_or(
+            of_framework(take, has_begun, is_error).unwrap_or(
                 "let the queue keep a job until it is done, and give the jobs of a dead worker to another (late acknowledgement)",
             )
         }
@@ -143,17 +157,8 @@ fn of_consumer(comparison: &Comparison, events: &[Event]) -> Option<&'static str
 }
 
 /// The fix in the words of the framework that made `take`. A job has begun once its worker has noted that it has it.
-fn of_framework(comparison: &Comparison, take: &Call, has_begun: bool) -> Option<&'static str> {
-    const ERRORS: [Kind; 6] = [
-        Kind::UnreachableAtStep,
-        Kind::AnswerLost,
-        Kind::Slow,
-        Kind::Silent,
-        Kind::Unavailable,
-        Kind::Declined,
-    ];
+fn of_framework(take: &Call, has_begun: bool, is_error: bool) -> Option<&'static str> {
     let framework = Framework::named(take.library.as_deref()?)?;
-    let is_error = matches!(&comparison.setup.schedule, Schedule::Fault { fault, .. } if ERRORS.iter().any(|kind| fault == kind.word()));
     match framework.handover {
         Some(fix) if !has_begun => Some(fix),
         _ if is_error => framework.failed,
@@ -312,7 +317,7 @@ mod tests {
                 let (from, words, is_held) = (from.to_owned(), words.to_owned(), line.ends_with("held"));
                 Event { call: Some(Call { from, words, is_held, ..Call::default() }), ..Event::default() }
             };
-            let found = of_consumer(&Vec::from_iter(calls.split(',').map(event))).unwrap_or("none");
+            let found = of_consumer(&Vec::from_iter(calls.split(',').map(event)), false).unwrap_or("none");
             assert!(found.contains(fix), "{calls}: {found}");
         }
     }

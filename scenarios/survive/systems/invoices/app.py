@@ -11,12 +11,13 @@ import sys
 import time
 import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from typing import Any, BinaryIO
 
 TAKE = os.environ.get("TAKE", "pop")
 LEASE = 300
 
 
-def reply(file):
+def reply(file: BinaryIO) -> Any:
     line = file.readline().decode().rstrip()
     if not line or line[0] == "-":
         raise OSError(line)
@@ -26,7 +27,7 @@ def reply(file):
     return [reply(file) for _ in range(size)] if line[0] == "*" else file.read(size + 2)[:-2].decode()
 
 
-def redis(*words):
+def redis(*words: object) -> Any:
     parts = [str(word).encode() for word in words]
     with socket.create_connection(("queue", 6379), timeout=10) as queue:
         queue.sendall(b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(part), part) for part in parts))
@@ -34,7 +35,7 @@ def redis(*words):
 
 
 class Api(BaseHTTPRequestHandler):
-    def answer(self, status: int, value: dict) -> None:
+    def answer(self, status: int, value: dict[str, str]) -> None:
         body = json.dumps(value).encode()
         self.send_response(status)
         self.send_header("Content-Length", str(len(body)))
@@ -79,7 +80,7 @@ def work(taken_since: dict[str, float]) -> None:
 
 if sys.argv[1] == "api":
     ThreadingHTTPServer(("", 8000), Api).serve_forever()
-taken_since = {}
+taken_since: dict[str, float] = {}
 while True:
     try:
         work(taken_since)
