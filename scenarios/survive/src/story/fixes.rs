@@ -28,9 +28,8 @@ pub(super) fn usual(
     let is_lost_by_sqlite = |call: &Call| {
         call.write.access.is_some() && parts.iter().any(|part| part.name().starts_with(&call.to))
     };
-    let of_consumer = matches!(damage, Damage::Lost | Damage::HalfDone)
-        .then(|| of_consumer(events, fails_a_call(comparison)))
-        .flatten();
+    let is_loss = matches!(damage, Damage::Lost | Damage::HalfDone);
+    let of_consumer = of_consumer(events, fails_a_call(comparison)).filter(|_| is_loss);
     match (damage, &comparison.disturbance) {
         (_, Disturbance::Circumstance { what: Circumstance::Lag(_), .. }) => {
             "read what was just written from the primary, pass the values on with the job, or wait until the replica has that commit"
