@@ -132,7 +132,7 @@ fn an_ignored_argument_changes_no_verdict_and_the_result_names_the_key_that_does
     let run = |set: &str| {
         let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_hogwash"));
         let output =
-            command.args(["run", "kv.toml", "--set", set]).current_dir(folder.path()).output().unwrap();
+            command.args(["run", "kv.toml", "-v", "--set", set]).current_dir(folder.path()).output().unwrap();
         let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
         (output.status.code().unwrap(), Vec::from_iter(text.split_whitespace()).join(" "))
     };

@@ -24,7 +24,7 @@ const ALL: [Framework; 6] = [
         mark: "root_id",
         keys: &["celery", "unacked", "_kombu."],
         handover: Some(
-            "on Redis, Celery pops a task before it notes it in `unacked`, and no setting closes that gap: use RabbitMQ",
+            "on Redis, Celery pops a task before it notes it in `unacked`, and no setting closes that gap: use a broker of AMQP",
         ),
         interrupted: Some(
             "set `task_acks_late` and `task_reject_on_worker_lost`, and make the task idempotent",

@@ -14,8 +14,10 @@ use std::path::Path;
 /// The survey that `arguments` stand for; `None` if they are for a batch.
 pub(crate) fn survey(program: &Program, arguments: &FuzzArgs) -> Option<Result<Exit>> {
     let [word] = &compose::with_declared(&arguments.scenarios)[..] else { return None };
-    let has_client =
-        arguments.set.iter().any(|(key, _)| ["workload.client", "workload.pages"].contains(&key.as_str()));
+    let has_client = arguments
+        .set
+        .iter()
+        .any(|(key, _)| [sim::description::Workload::KEY, "workload.pages"].contains(&key.as_str()));
     (arguments.program.is_empty() && compose::is_file(word) && !has_client).then_some(())?;
     // The command that follows says what is wrong with the files, and has their notes.
     let entry = Entry::quietly(program, Path::new(word), &arguments.compose).ok()?.0;
