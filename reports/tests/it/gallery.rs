@@ -70,7 +70,7 @@ fn words_find_the_shared_causes_and_their_pages_lead_with_them() {
     for (words, scenario, cause) in [
         ("config push", "config/cloudflare-bots-2025", "A bad config push: "),
         ("POISON", "poison/uk-nats-2023", "Poison: "),
-        ("power feed", "config/durability-off", " lose power."),
+        ("power feed", "config/durability-off", "A shared power loss: "),
     ] {
         let (_, listed, _) = hogwash("", &Vec::from_iter(["list"].into_iter().chain(words.split(' '))));
         assert!(listed.contains(scenario) && !listed.contains("steady/baseline"), "{listed}");

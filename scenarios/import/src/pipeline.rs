@@ -4,7 +4,7 @@ use crate::model::Condition;
 use crate::service::Service;
 use crate::write::quoted;
 use crate::{Project, Selection, workload};
-use programs::known_products::{Kind, Protocol};
+use programs::known_products::{Kind, Product, Protocol};
 use sim::fault::WHERE_IT_HAPPENED;
 use sim::stack::listed_roles;
 use std::collections::BTreeSet;
@@ -80,11 +80,9 @@ impl Pipeline {
             let is_single = one.deployment.replicas == 1 && one.named_volumes.is_empty();
             is_single && one.outer_ports.is_empty() && one.deployment.hostname.is_none()
         };
-        // Two different programs may also hand work over by a table, or through a service that isn't known.
-        let command =
-            |one: &&Service| (one.image.clone(), one.command.concat().replace(char::is_numeric, ""));
-        let has_two = BTreeSet::from_iter(own.iter().filter(|one| is_coded(one)).map(command)).len() > 1;
-        let may_flow = !brokers.is_empty() || has_two || given("client") == Some(CLIENT);
+        let may_flow = !brokers.is_empty()
+            || may_hand_over(&own, &carriers, stores.iter().map(|(_, product)| *product))
+            || given("client") == Some(CLIENT);
         let mut pipeline = Self {
             managed: given("managed").into_iter().flat_map(listed_roles).map(crate::service::role).collect(),
             scalable: own.iter().filter(is_scalable).map(|service| service.role()).collect(),
@@ -206,6 +204,23 @@ impl Pipeline {
 
 fn is_coded(service: &Service) -> bool {
     !service.mounts.is_empty() || service.recipe.is_some()
+}
+
+/// Whether two different programs of the team may hand work over by a table, or through a service that isn't known.
+fn may_hand_over<'a>(
+    own: &[&Service],
+    carriers: &[&Service],
+    mut stores: impl Iterator<Item = &'a Product>,
+) -> bool {
+    let command = |one: &&Service| (one.image.clone(), one.command.concat().replace(char::is_numeric, ""));
+    let has_two = BTreeSet::from_iter(own.iter().filter(|one| is_coded(one)).map(command)).len() > 1;
+    // Without either, they may be the members of a cluster.
+    let program = |one: &Service| (one.image.clone(), one.command.first().cloned());
+    let has_carrier = carriers.iter().any(|carrier| own.iter().all(|one| program(one) != program(carrier)))
+        || stores.any(|product| {
+            [Protocol::Postgres, Protocol::MySql, Protocol::MongoDb].contains(&product.protocol)
+        });
+    has_two && has_carrier
 }
 
 /// Whether `service` is a stock program that needs no other, and for which several of the team's programs wait.
