@@ -297,5 +297,8 @@ fn programs_without_ports_beside_any_carrier_are_a_pipeline() {
     assert!(!is_pipeline(
         Pipeline::new("none", "").without_producer().with(|text| text.replace("  consumer:", "  #"))
     ));
-    assert!(is_pipeline(Pipeline::new("none", "").with(|text| text.replace("redis:7", "memcached"))));
+    assert!(!is_pipeline(Pipeline::new("none", "").with(|text| text.replace("redis:7", "memcached"))));
+    let with_tables =
+        |text: String| text.replace("redis:7", "postgres").replace("command: redis-server", "#");
+    assert!(is_pipeline(Pipeline::new("none", "").with(with_tables)));
 }

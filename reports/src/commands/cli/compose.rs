@@ -7,6 +7,7 @@ use std::path::PathBuf;
 
 /// `review`.
 #[derive(Clone, Debug, Args)]
+#[non_exhaustive]
 pub struct ReviewArgs {
     /// The review: a .toml file, the built-in `queue` or `region`, Kubernetes manifests, a compose file, their folder, or a cluster's scenario
     #[arg(default_value = ".")]

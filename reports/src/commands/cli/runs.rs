@@ -335,6 +335,7 @@ fn duration_or_none(text: &str) -> Result<u64, String> {
 /// `explain`.
 #[cfg(not(live))]
 #[derive(Debug, Args)]
+#[non_exhaustive]
 pub struct ExplainArgs {
     /// A plan file, or a stored run: its folder, name, the start of its name, or `latest`
     pub run: PathBuf,
