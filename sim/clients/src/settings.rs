@@ -421,6 +421,7 @@ fn usual_port(deployment: &Deployment, protocol: Protocol, role: &str) -> u16 {
 /// The setting that replaces the workload with the trial of its adapter.
 pub const TRIAL: &str = "workload.adapter-trial";
 /// The setting that replaces the workload with a scout, and has its orders.
+#[cfg_attr(live, expect(unreachable_pub, reason = "the live world has no scout"))]
 pub const SCOUT: &str = "workload.scout";
 /// The key that is written after the faults.
 pub(super) const LAST_KEY: &str = "healed";
