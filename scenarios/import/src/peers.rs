@@ -140,7 +140,7 @@ impl<'a> Group<'a> {
             && self.doors().iter().all(|port| port.error.is_some())
     }
 
-    /// Whether its members only copy one primary, in the protocol of a store, and ask nobody who leads.
+    /// Whether its members only copy one primary, in the protocol of a store, and no service elects a leader for them.
     pub(super) fn only_follows(&self) -> bool {
         let roles = self.roles();
         let links = Vec::from_iter(self.seen.links.iter().filter(|link| roles.contains(&link.from)));

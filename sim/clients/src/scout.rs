@@ -34,7 +34,7 @@ const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 /// The key of the [`Report`] in [`Fact::Discover`].
 const REPORT: &str = "scout";
 
-/// What the scout is told.
+/// The settings of the scout.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Orders {

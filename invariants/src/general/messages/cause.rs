@@ -40,7 +40,7 @@ pub(super) enum Cause {
     Aborted,
     /// It has its effects, and the broker still waits for this consumer's acknowledgement.
     Unacknowledged(String),
-    /// In the end, so many messages arrive while the consumer gets past so many.
+    /// The number of messages that arrive at the end of the run, and the number that the consumer handles meanwhile.
     Behind(usize, usize),
     Rejected(String),
     /// The store has confirmed the write, and gone down.

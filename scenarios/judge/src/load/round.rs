@@ -173,7 +173,7 @@ impl Load {
         };
         // The run ends by the clock, so there is no room for hours.
         let wait = async || self.application.await_late(begun, Duration::ZERO, look).await.1;
-        // A wait in vain must leave the clocks as they are, for the checks that follow.
+        // A wait that finds nothing must leave the clocks as they are, for the checks that follow.
         in_branch(async { wait().await.is_some() }).await.unwrap_or(false).then_some(())?;
         wait().await
     }
