@@ -120,6 +120,9 @@ impl FieldKind {
     }
 }
 
+/// A shorter mark would come by chance.
+const MARK_BYTES_LEAST: usize = 6;
+
 /// Reads a field of text.
 pub(crate) fn text(kind: Text, value: &DeValue<'_>) -> Result<String, Wrong> {
     let text = value::text(value)?;
@@ -135,6 +138,9 @@ pub(crate) fn text(kind: Text, value: &DeValue<'_>) -> Result<String, Wrong> {
         Text::Stalls if sim::fault::stalls::Pick::list(&text).is_none() => Err(Wrong::expected(
             "stalls such as `queue-1/9f3a12c4.7/850us` with spaces between them, or `none`",
         )),
+        Text::Mark if text.len() < MARK_BYTES_LEAST => {
+            Err(Wrong::expected(format!("a text of at least {MARK_BYTES_LEAST} characters")))
+        }
         Text::OneOf(words) if !words.contains(&text.as_str()) => {
             Err(Wrong::expected(one_of(words.iter().copied())))
         }

@@ -55,6 +55,7 @@ impl FaultClass {
         match (word, KINDS.iter().find(|kind| kind.word == word)?.group) {
             ("cut" | "flap" | "clog" | "swizzle-clog", _) => Some(Self::Partitions),
             ("crash" | "crash-loop" | "restart", _) => Some(Self::Crashes),
+            ("deadly", _) => Some(Self::Poison),
             (_, Group::Power) => Some(Self::Power),
             (_, Group::Disk) => Some(Self::Disks),
             (_, Group::Clock) => Some(Self::Clocks),
@@ -129,7 +130,7 @@ mod tests {
     fn a_class_allows_only_its_own_faults() {
         assert_eq!(allowed("partitions"), ["cut", "flap", "clog", "swizzle-clog"]);
         assert_eq!(allowed("crashes,power"), ["power-loss", "mains-loss", "crash", "crash-loop", "restart"]);
-        assert!(allowed("poison").is_empty());
+        assert_eq!(allowed("poison"), ["deadly"]);
         assert!(KINDS.iter().all(|kind| Scope::default().allows(kind.word)));
     }
 

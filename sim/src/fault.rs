@@ -10,6 +10,8 @@ pub use crate::fault_effect::{Counted, Effect};
 pub use crate::fault_stall::Stall;
 pub use crate::file_pattern::FilePattern;
 #[cfg(not(live))]
+pub use crate::simulated::faults::marks::{overlap as overlap_of_marks, reads_file};
+#[cfg(not(live))]
 pub use crate::simulated::faults::pause::{EXEMPTIONS, are_stopping, exempt, pause, resume};
 #[cfg(not(live))]
 pub use crate::simulated::faults::{
@@ -251,6 +253,7 @@ inject! {
     Damage(Damage) = "damage" in damage, nodes
     Command(Command) = "command" in command, nodes
     Stall(Stall) = "stall" in stall, nodes
+    Deadly(Deadly) = "deadly" in deadly, nodes
 }
 
 const fn is_same(one: &str, other: &str) -> bool {

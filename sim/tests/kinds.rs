@@ -86,6 +86,8 @@ fn of_each_kind() -> Vec<(Inject, &'static str)> {
         }),
         Inject::Command(Command { nodes: nodes(), run: "compact".to_owned() }),
         Inject::Stall(sim::fault::Stall::on(nodes())),
+        // Each echo begins with it.
+        Inject::Deadly(sim::fault::Deadly::on(nodes(), "00000000")),
     ];
     all.into_iter().map(|inject| (inject.clone(), shows_as(&inject))).collect()
 }
@@ -100,6 +102,7 @@ fn shows_as(inject: &Inject) -> &'static str {
         | Inject::Restart(_)
         | Inject::GracefulStop(_)
         | Inject::LostDisk(_)
+        | Inject::Deadly(_)
         | Inject::MemoryPressure(_) => "starts again",
         Inject::Pause(_) => "stood still",
         Inject::Cut(_)

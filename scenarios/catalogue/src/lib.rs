@@ -10,6 +10,7 @@ mod kinds;
 mod released;
 mod selector;
 mod spec;
+pub mod spread;
 
 pub use family::Family;
 pub use id::Id;

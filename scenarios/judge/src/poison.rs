@@ -12,6 +12,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 const TIMES: &str = "workload.poison-at";
+const ONCE: &str = "workload.poison-once";
 const QUOTED_MAX: usize = 80;
 
 /// Those who make the load.
@@ -68,13 +69,15 @@ pub(crate) async fn send(deployment: Arc<Deployment>, users: Rc<impl Users>) {
     let servers = deployment.nodes.iter().filter(|node| !node.is_client());
     let tries =
         servers.map(|node| deployment.of_role(&node.role).count()).fold(users.addresses(), usize::max);
+    let (copies, tries) =
+        if deployment.setting(ONCE) == "true" { (1, 1) } else { (users.addresses(), tries) };
     let times = deployment.setting(TIMES).split_whitespace();
     for at_ns in times.filter_map(|time| sim::duration_text::parse(time).ok()) {
         sleep_until(Instant::from_nanos(at_ns)).await;
         let own = users.begin(&given).await;
         let wave = match given.is_empty() {
             true => damaged(&own),
-            false => own.into_iter().flat_map(|one| vec![one; users.addresses()]).collect(),
+            false => own.into_iter().flat_map(|one| vec![one; copies]).collect(),
         };
         for request in wave {
             send_with_retries(&*users, &request, tries).await;

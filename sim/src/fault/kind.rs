@@ -129,6 +129,8 @@ pub enum Text {
     OneOf(&'static [&'static str]),
     /// A list of [stalls](super::stalls::Pick).
     Stalls,
+    /// A mark, which is long enough not to come by chance.
+    Mark,
 }
 
 impl Field {

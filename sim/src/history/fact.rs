@@ -1180,6 +1180,17 @@ facts! {
         /// Its method, path and body, shortened.
         request: String
     }
+    /// The node's process reads the mark of a fault `deadly`, for the first time from this source.
+    Mark = 248 "mark" {
+        /// The fault's index in the plan.
+        fault: u32,
+        /// The node that has sent it; none for a file.
+        from: Vec<NodeIndex>,
+        /// The file that has it; empty for a socket.
+        file: String,
+        /// Whether the process dies of it.
+        kills: bool
+    }
     /// A poisonous request got no answer.
     Unanswered = 117 "unanswered" {
         /// Its method, path and body, shortened.

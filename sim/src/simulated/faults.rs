@@ -4,6 +4,7 @@ mod armed;
 pub(crate) mod commands;
 mod effect;
 mod injection;
+pub(crate) mod marks;
 pub(crate) mod pause;
 mod rarity;
 pub(crate) mod stalls;

@@ -18,6 +18,7 @@
 use super::activity::{self, Activity};
 use super::disk::{Disk, Handle, Opening, Timed};
 use super::event_queue::QueuedEvent;
+use super::faults::marks;
 use super::faults::{at_call_on, waits_for_calls};
 use super::kernel;
 use crate::files::allow;
@@ -72,7 +73,13 @@ impl File {
     /// If the file wasn't opened for reading.
     pub async fn read_at(&self, offset: u64, length: usize) -> io::Result<Bytes> {
         allow(self.read, "reading")?;
-        in_time(on_disk(|disk, now_ns| disk.read(self.handle, offset, length, now_ns))).await
+        let bytes = in_time(on_disk(|disk, now_ns| disk.read(self.handle, offset, length, now_ns))).await?;
+        if let Some(overlap) = marks::overlap() {
+            let from = offset.saturating_sub(overlap as u64);
+            let before = volume::part(self, from, usize::try_from(offset - from).unwrap_or(overlap));
+            marks::reads_file(&self.path, &before, &bytes).await;
+        }
+        Ok(bytes)
     }
 
     /// Writes all of `bytes` at `offset`; what lies between the end of the file and there reads as zeros.

@@ -105,6 +105,8 @@ pub(crate) struct Node {
     pub(crate) commands: Commands,
     /// Active faults that stall its threads.
     pub(crate) stalls: Vec<Arc<faults::stalls::Active>>,
+    /// What its process mustn't read.
+    pub(crate) marks: faults::marks::Marks,
     /// Whether it is a [`guest`], and the true time at which its last blocking call ends.
     pub(crate) is_guest: bool,
     pub(crate) ahead_ns: u64,
@@ -245,6 +247,7 @@ impl Node {
             supervisor: Supervisor::default(),
             commands: Commands::default(),
             stalls: Vec::new(),
+            marks: faults::marks::Marks::default(),
             is_guest: false,
             ahead_ns: 0,
             host_data: HostData::default(),

@@ -201,7 +201,7 @@ fn field(field: &Field) -> Key {
         FieldKind::Text(Text::OneOf(words)) => {
             Shape::Choice(words.iter().map(|word| (*word).to_owned()).collect())
         }
-        FieldKind::Text(Text::Command | Text::Files | Text::Stalls) => Shape::Text,
+        FieldKind::Text(Text::Command | Text::Files | Text::Stalls | Text::Mark) => Shape::Text,
     };
     let one = key(field.name, field.why, shape, field.example);
     match field.default {

@@ -183,6 +183,12 @@ pub const SETTINGS: &[Setting] = &[
         "poisonous HTTP requests, one per line, such as `POST /notes {\"title\": null}`; empty: malformed forms of the clients' own",
     ),
     text("workload.poison-at", "", "the times at which they are sent to all instances, separated by spaces"),
+    Setting {
+        name: "workload.poison-once",
+        why: "whether each is sent only once, to one instance, and never repeated",
+        default: "false",
+        kind: SettingKind::Flag,
+    },
     text(
         "workload.absent",
         "",

@@ -34,6 +34,8 @@ pub(crate) struct Armed {
     is_healed: bool,
     /// Whether any fault has begun.
     pub(crate) has_begun: bool,
+    /// Whether a fault `deadly` has begun.
+    pub(crate) has_marks: bool,
     /// Whether any fault is a command.
     pub(super) has_commands: bool,
     /// The roles whose leader a fault needs to know.

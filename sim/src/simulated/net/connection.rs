@@ -71,6 +71,8 @@ pub(super) struct End {
     pub(super) keepalive: Option<Keepalive>,
     /// The user timeout, if it isn't the plan's.
     pub(super) user_timeout_ns: Option<u64>,
+    /// The last bytes that its process has read, while it is watched for a mark.
+    pub(super) last_read: Vec<u8>,
 }
 
 /// Keep-alive.
@@ -155,6 +157,7 @@ impl End {
             heard_ns: 0,
             keepalive: None,
             user_timeout_ns: None,
+            last_read: Vec::new(),
         }
     }
 

@@ -6,6 +6,8 @@ use super::network::Network;
 use crate::history::NodeIndex;
 use crate::simulated::activity::{self, Activity};
 use crate::simulated::event_queue::{self, EventQueue};
+use crate::simulated::faults::marks;
+use crate::simulated::kernel::Kernel;
 use crate::simulated::names::Address;
 use bytes::Bytes;
 use std::collections::VecDeque;
@@ -147,10 +149,18 @@ impl Network {
     }
 
     /// Takes the next datagram of a socket.
-    pub(super) fn take_datagram(&mut self, node: NodeIndex, place: Place) -> Option<Datagram> {
+    fn take_datagram(&mut self, node: NodeIndex, place: Place) -> Option<Datagram> {
         let socket = self.host(node).sockets.get(place)?;
         let datagram = socket.received.pop_front()?;
         socket.received_bytes -= datagram.bytes.len();
         Some(datagram)
     }
+}
+
+/// Takes the next datagram of a socket, unless the process of `node` dies of reading it.
+pub(super) fn read(kernel: &mut Kernel, node: NodeIndex, place: Place) -> Option<Datagram> {
+    let datagram = kernel.net.take_datagram(node, place)?;
+    let dies = kernel.armed.has_marks
+        && marks::read(kernel, node, marks::Source::Peer(datagram.nodes[0]), &[], &datagram.bytes);
+    (!dies).then_some(datagram)
 }

@@ -193,7 +193,7 @@ impl Stream {
             if pipe.chunks.unsent_bytes() > 0 {
                 kernel.net.pump(&mut kernel.event_queue, self.0.token, 1 - self.0.side);
             }
-            bytes
+            if self.0.is_deadly(kernel, &bytes) { Bytes::new() } else { bytes }
         })
     }
 
@@ -432,7 +432,7 @@ impl Datagrams {
         let datagram = if peek {
             self.0.with(|socket| socket.received.front().cloned()).ok().flatten()
         } else {
-            kernel::with(|kernel| kernel.net.take_datagram(self.0.node, self.0.place))
+            kernel::with(|kernel| super::datagram::read(kernel, self.0.node, self.0.place))
         };
         datagram.map(|datagram| {
             let [from, to] = datagram.addresses;

@@ -7,7 +7,8 @@ use super::connections::Token;
 use super::handshake::Attempt;
 use super::socket::nanos;
 use super::{Keepalive, Peer};
-use crate::simulated::kernel;
+use crate::simulated::faults::marks;
+use crate::simulated::kernel::{self, Kernel};
 use crate::simulated::names;
 use bytes::{Buf, Bytes};
 use std::future::poll_fn;
@@ -284,8 +285,32 @@ impl Handle {
             if pipe.chunks.unsent_bytes() > 0 {
                 kernel.net.pump(&mut kernel.event_queue, self.token, 1 - self.side);
             }
-            Poll::Ready(Ok(Some(bytes)))
+            if self.is_deadly(kernel, &bytes) { Poll::Pending } else { Poll::Ready(Ok(Some(bytes))) }
         })
+    }
+
+    /// Whether its process dies of reading `bytes`.
+    #[inline]
+    pub(super) fn is_deadly(&self, kernel: &mut Kernel, bytes: &[u8]) -> bool {
+        if !kernel.armed.has_marks {
+            return false;
+        }
+        let Some(connection) = kernel.net.connection(self.token) else { return false };
+        let [node, peer] = [self.side, 1 - self.side].map(|side| connection.ends[side].node);
+        let mut read = std::mem::take(&mut connection.ends[self.side].last_read);
+        if !kernel.node(node).marks.are_watched() {
+            return false;
+        }
+        let dies = marks::read(kernel, node, marks::Source::Peer(peer), &read, bytes);
+        let overlap = kernel.node(node).marks.overlap();
+        read.extend_from_slice(&bytes[bytes.len().saturating_sub(overlap)..]);
+        read.drain(..read.len().saturating_sub(overlap));
+        kernel
+            .net
+            .connection(self.token)
+            .into_iter()
+            .for_each(|one| one.ends[self.side].last_read.clone_from(&read));
+        dies
     }
 
     fn is_readable(&self, waker: &Waker) -> bool {

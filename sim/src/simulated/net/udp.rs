@@ -135,7 +135,7 @@ impl UdpSocket {
                 return Poll::Ready(Err(io::ErrorKind::ConnectionRefused.into()));
             }
             kernel::with(|kernel| {
-                if let Some(datagram) = kernel.net.take_datagram(self.node, self.place) {
+                if let Some(datagram) = super::datagram::read(kernel, self.node, self.place) {
                     let node = kernel.node(datagram.nodes[0]).plan.name.clone();
                     return Poll::Ready(Ok((
                         datagram.bytes,

@@ -209,6 +209,7 @@ impl Request {
         }
         let mut bytes = vec![0; left.min(self.pieces.iter().map(|(_, length)| length).sum())];
         volume::read(&file.handle, self.offset, bytes.len()).await?;
+        super::data::look_for_marks(file, self.offset, bytes.len()).await?;
         thread.process.host.disk.read_damage();
         let length = file.kernel().read_at(&mut bytes, self.offset)?;
         let mut rest = &bytes[..length];

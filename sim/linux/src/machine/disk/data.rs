@@ -31,6 +31,20 @@ fn for_streams(options: i32) -> i32 {
     if options & libc::RWF_NOWAIT == 0 { 0 } else { libc::MSG_DONTWAIT }
 }
 
+/// Shows the faults `deadly` what a read of `file` is about to get. Never returns if the process dies of it.
+pub(super) async fn look_for_marks(file: &File, from: u64, most: usize) -> Answer<()> {
+    let Some(overlap) = sim::fault::overlap_of_marks() else { return Ok(()) };
+    let (start, end) =
+        (from.saturating_sub(overlap as u64), from.saturating_add(most as u64).min(file.length()));
+    if from < end {
+        let mut bytes = vec![0; (end - start) as usize];
+        file.kernel().read_exact_at(&mut bytes, start)?;
+        let (path, (before, read)) = (file.path.borrow().clone(), bytes.split_at((from - start) as usize));
+        sim::fault::reads_file(&path, before, read).await;
+    }
+    Ok(())
+}
+
 impl Thread {
     /// `read`, `readv`, `pread64` and `preadv`, on any descriptor.
     pub(crate) async fn read(&self, number: i64, args: [u64; 6]) -> Answer<Reply> {
@@ -52,6 +66,7 @@ impl Thread {
                 }
                 volume::read(&file.handle, from, most).await?;
                 self.process.host.disk.read_damage();
+                look_for_marks(file, from, most).await?;
                 file.tell(libc::IN_ACCESS);
             }
             return Ok(asked);

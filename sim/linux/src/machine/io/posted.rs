@@ -35,6 +35,7 @@ impl Thread {
         }
         // A fault that waits for a call must see each.
         let is_sound = !sim::fault::waits_for_calls()
+            && sim::fault::overlap_of_marks().is_none()
             && host.watches.borrow().is_empty()
             && process.limit(libc::RLIMIT_FSIZE) == u64::MAX
             && volume::is_sound()
