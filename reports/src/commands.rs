@@ -47,6 +47,8 @@ mod show;
 #[cfg(not(live))]
 mod shrink;
 #[cfg(not(any(live, hogwash_lean)))]
+mod spread;
+#[cfg(not(any(live, hogwash_lean)))]
 pub(crate) mod survive;
 #[cfg(not(any(live, hogwash_lean)))]
 mod test;

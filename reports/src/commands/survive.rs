@@ -26,7 +26,7 @@ pub(super) use choice::NoQuestion;
 pub(super) use opened::Opened;
 pub(super) use repeat::again;
 
-pub(super) use change::members::begin_with;
+pub(super) use change::members::{begin_with, is_for as has_members};
 
 use super::outputs::{self, despite};
 use crate::cli::{CampaignArgs, ComposeArgs};
@@ -118,6 +118,9 @@ pub struct SurviveArgs {
     /// Whether the change of a cluster or a pipeline is rehearsed.
     #[arg(skip)]
     pub rolls_members: bool,
+    /// Whether a cluster or a pipeline keeps its own load, as in `fuzz`.
+    #[arg(skip)]
+    pub follows_members: bool,
     /// Whether an outage only warns if a service with one replica can't avoid it.
     #[arg(skip)]
     pub spares_one_replica: bool,

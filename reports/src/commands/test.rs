@@ -5,7 +5,7 @@ mod strategy;
 mod verdict;
 
 use super::survive::{NoQuestion, SurviveArgs, say};
-use super::{fuzz, survive};
+use super::{fuzz, spread, survive};
 use crate::batch::exercised;
 use crate::cli::{CampaignArgs, ComposeArgs, FuzzArgs};
 use crate::compose;
@@ -93,8 +93,10 @@ pub(crate) fn test(program: &Program, arguments: &TestArgs) -> Result<Exit> {
     test.announce(subject, &strategies);
     let mut verdict = Verdict { wanted, needs_writes: test.needs_writes, ..Verdict::default() };
     for (index, strategy) in strategies.iter().enumerate() {
-        let surveys_left =
-            strategies[index..].iter().filter(|one| matches!(one, Strategy::Survey(_))).count();
+        let surveys_left = match strategy {
+            Strategy::Spread(_) => strategies.len().min(2),
+            _ => strategies[index..].iter().filter(|one| matches!(one, Strategy::Survey(_))).count(),
+        };
         let ended = match test.time_left_ns() {
             _ if verdict.ended.iter().any(|(_, ended)| test.is_last(*ended)) => Ended::Skipped,
             Some(0) if index > 0 => Ended::OutOfTime,
@@ -120,6 +122,8 @@ pub(crate) fn test(program: &Program, arguments: &TestArgs) -> Result<Exit> {
 /// Those of `strategies` that suit the flags. A merge joins the shards of one strategy.
 fn fitted(mut strategies: Vec<Strategy>, flags: &CampaignArgs) -> Result<Vec<Strategy>> {
     if flags.shard.is_some() {
+        // Its runs depend on each other.
+        strategies.retain(|strategy| !matches!(strategy, Strategy::Spread(_)));
         // A sweep has the faults of seeds and partitions one at a time too.
         if strategies.iter().any(|strategy| matches!(strategy, Strategy::Sweep(_))) {
             strategies.retain(|strategy| matches!(strategy, Strategy::Sweep(_)));
@@ -209,6 +213,11 @@ impl Test<'_> {
                         exit.map(Ended::With)
                     }
                 }
+            }
+            Strategy::Spread(causes) => {
+                let (exit, measured) = spread::test(program, &self.survey(limit_ns), causes)?;
+                verdict.injected.extend(measured.into_iter().map(strategy::class_of));
+                Ok(exit.map_or(Ended::Unfit, Ended::With))
             }
             Strategy::Poison => {
                 let batch = FuzzArgs { seeds: seeds(&[]), ..self.batch(&[FaultClass::Poison], limit_ns) };

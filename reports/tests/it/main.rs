@@ -116,6 +116,8 @@ mod shipped;
 #[path = "../../../sim/tests/common/skip.rs"]
 mod skip;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod spread;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod stalls;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod suites;

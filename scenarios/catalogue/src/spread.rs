@@ -1,5 +1,7 @@
 //! What the three shared causes do to a system. A survey's runs measure it, and `test` and `review` show it.
 
+pub mod words;
+
 use serde::{Deserialize, Serialize};
 
 /// A cause that replicas share.
@@ -107,6 +109,9 @@ pub struct Fall {
     /// Who brought it the mark of a deadly request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub carrier: Option<Carrier>,
+    /// Who brought it the mark last, if it fell again.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub again: Option<Carrier>,
 }
 
 /// Who brings a replica the mark of a deadly request, with the node or file that it reads it from.
@@ -159,6 +164,8 @@ pub enum Reach {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Losses {
+    /// Whether these are the messages of a pipeline, and no requests.
+    pub are_messages: bool,
     /// The number of their requests or messages since the event.
     pub sent: u64,
     /// Those that failed, or that still wait in the end.
@@ -210,7 +217,7 @@ impl Trial {
         let percent_failed = 100 * self.losses.failed / self.losses.sent.max(1);
         // That the only replica falls shows no spread.
         let spread = (self.fallen() > 1).then(|| 100 * self.fallen() / self.replicas.max(1));
-        (self.losses.writes > 0, lasts == Back::No, spread, lasts, percent_failed / 5, self.fallen())
+        (lasts == Back::No, spread, self.losses.writes > 0, lasts, percent_failed / 5, self.fallen())
     }
 }
 

@@ -60,6 +60,7 @@ pub mod baseline;
 pub mod check;
 pub mod released;
 pub mod shards;
+pub mod spread;
 pub mod trial;
 
 pub use lines::{FlowLine, flow_lines};

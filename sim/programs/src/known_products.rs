@@ -10,6 +10,7 @@ mod instance;
 mod jars;
 pub(crate) mod limits;
 pub(crate) mod releases;
+mod retries;
 mod security;
 mod sentinel;
 mod topics;
@@ -19,6 +20,7 @@ pub(crate) use clustering::{Clustering, Launch, Seat};
 pub use durable::Durable;
 pub(crate) use instance::encoded;
 pub use instance::{Config, Instance, Login};
+pub use retries::FewerRetries;
 pub(crate) use security::Security;
 pub use topics::Topic;
 
@@ -232,6 +234,8 @@ pub struct Product {
     manages_failover: fn(&Config) -> bool,
     pub(crate) passwords: Option<Passwords>,
     durable_flags: Option<DurableFlags>,
+    /// What keeps one request from all of so many replicas, if it is a proxy.
+    fewer_retries: fn(&Config, usize) -> Option<FewerRetries>,
     /// What clients must ask for so that confirmed writes are on disk.
     pub durable_option: Option<UrlOption>,
     /// What follows the cause of a loss; `{role}` is the role's name.
@@ -295,6 +299,7 @@ impl Product {
             manages_failover: |_| false,
             passwords: None,
             durable_flags: None,
+            fewer_retries: |_, _| None,
             durable_option: None,
             advice: "",
             client_timeouts: None,

@@ -43,7 +43,7 @@ pub(super) struct Described {
 
 impl SurviveArgs {
     /// These, with the system that their path stands for, and with what its `hogwash.toml` says.
-    pub(super) fn found(&self, program: &Program) -> Result<Self> {
+    pub(crate) fn found(&self, program: &Program) -> Result<Self> {
         Ok(self.at(Entry::find(program, Path::new(&self.system), &self.compose)?))
     }
 
@@ -105,8 +105,8 @@ fn built(
         successor: change.and_then(|(_, successor)| successor).map(Path::to_owned),
         change: change.map(|(charts, _)| charts.clone()),
         stand_ins: arguments.stand_ins,
-        tests_cluster: arguments.rolls_members,
-        follows_messages: arguments.rolls_members,
+        tests_cluster: arguments.rolls_members || arguments.follows_members,
+        follows_messages: arguments.rolls_members || arguments.follows_members,
         ..arguments.compose.selection(&own_files(program, arguments), arguments.file.as_ref())
     };
     let usual = built_as(program, arguments, &selection)?;
@@ -211,6 +211,8 @@ pub(super) fn described_as(
     Ok(Described {
         plan: if arguments.rolls_members {
             members::prepared(plan, is_guessed)
+        } else if arguments.follows_members {
+            system::prepared(members::prepared(plan, is_guessed))
         } else {
             system::prepared(plan)
         },

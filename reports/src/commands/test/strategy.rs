@@ -5,6 +5,7 @@ use crate::entry::Entry;
 use crate::program::Program;
 use anyhow::Result;
 use catalogue::Family;
+use catalogue::spread::SharedCause;
 use import::{Images, Load, Project, Selection};
 use scenarios::scope::FaultClass;
 use sim::description::{Work, Workload};
@@ -36,6 +37,8 @@ pub(super) enum Strategy {
     Seeds(Vec<FaultClass>),
     Sweep(Vec<FaultClass>),
     Poison,
+    /// Measures how far these causes spread.
+    Spread(Vec<SharedCause>),
 }
 
 impl Subject {
@@ -112,9 +115,13 @@ impl Subject {
             families(*class, load, is_kubernetes).iter().map(move |family| (*class, *family))
         });
         let mut all = Vec::from_iter(families.map(Some).map(Strategy::Survey));
+        // It comes first, since it fails only against a limit, and a failure ends the command.
+        let causes =
+            Vec::from_iter(SharedCause::ALL.into_iter().filter(|cause| classes.contains(&class_of(*cause))));
+        let spread = (!causes.is_empty()).then_some(Strategy::Spread(causes));
         if load == Load::Requests {
             all.extend(classes.is_empty().then_some(Strategy::Survey(None)));
-            return all;
+            return spread.into_iter().chain(all).collect();
         }
         all.extend(
             (load == Load::Messages && classes.contains(&FaultClass::Poison)).then_some(Strategy::Poison),
@@ -126,7 +133,16 @@ impl Subject {
             all.insert(0, Strategy::Seeds(injected.clone()));
             all.push(Strategy::Sweep(injected));
         }
-        all
+        spread.into_iter().chain(all).collect()
+    }
+}
+
+/// The class of faults that `cause` belongs to.
+pub(super) fn class_of(cause: SharedCause) -> FaultClass {
+    match cause {
+        SharedCause::Power => FaultClass::Power,
+        SharedCause::Config => FaultClass::Config,
+        SharedCause::Poison => FaultClass::Poison,
     }
 }
 
@@ -169,6 +185,7 @@ impl Strategy {
             Self::Seeds(_) => "seeds".to_owned(),
             Self::Sweep(_) => "sweep".to_owned(),
             Self::Poison => "poison".to_owned(),
+            Self::Spread(_) => "shared causes".to_owned(),
         }
     }
 
@@ -191,6 +208,10 @@ impl Strategy {
                 format!("up to {SWEEP_RUNS} runs with many {} and other operations", faults(classes))
             }
             Self::Poison => "damaged copies of your messages, among the real ones".to_owned(),
+            Self::Spread(causes) => {
+                let words = Vec::from_iter(causes.iter().map(|cause| cause.word()));
+                format!("how many replicas fall together ({})", words.join(", "))
+            }
         }
     }
 }
@@ -215,9 +236,12 @@ mod tests {
     #[test]
     fn a_class_of_faults_gets_only_the_strategies_that_can_inject_it() {
         assert_eq!(names(Load::Clients, &[Partitions]), ["seeds", "survey of partitions", "sweep"]);
-        assert_eq!(names(Load::Requests, &[Partitions, Config]), ["survey of cut-links", "survey of config"]);
-        assert_eq!(names(Load::Messages, &[Poison]), ["poison"]);
-        assert!(names(Load::Own, &[Poison, Config]).is_empty());
+        assert_eq!(
+            names(Load::Requests, &[Partitions, Config]),
+            ["shared causes", "survey of cut-links", "survey of config"]
+        );
+        assert_eq!(names(Load::Messages, &[Poison]), ["shared causes", "poison"]);
+        assert_eq!(names(Load::Own, &[Poison, Config]), ["shared causes"]);
     }
 
     #[test]

@@ -206,6 +206,13 @@ pub const SETTINGS: &[Setting] = &[
         1_000_000,
         "a target of `survive`: how many confirmed writes may be lost (recovery point)",
     ),
+    number(
+        "workload.spread-limit",
+        "0",
+        0,
+        1_000_000,
+        "a target of `test --faults config,poison`: how many replicas one wrong value or deadly request may take; 0: any",
+    ),
     duration(
         "workload.back-after",
         "60s",

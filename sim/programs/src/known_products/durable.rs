@@ -14,6 +14,14 @@ pub struct Durable {
 }
 
 impl Durable {
+    /// Makes the change of `role` in a plan's `settings`.
+    pub fn apply(&self, settings: &mut BTreeMap<String, String>, role: &str) {
+        for (key, words) in &self.appended {
+            let own = settings.entry(format!("{role}.{key}")).or_default();
+            *own = format!("{own} {words}").trim_start().to_owned();
+        }
+    }
+
     /// The change of `role` in a plan's `settings`, whose server has this `version`, or why hogwash can't apply it. `None` if
     /// nothing is known to help.
     pub fn of(

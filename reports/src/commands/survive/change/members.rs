@@ -24,7 +24,7 @@ use survive::shards::About;
 use survive::start::Start;
 
 /// Whether the system of `arguments` gets no HTTP requests, but has another load.
-pub(in crate::commands::survive) fn is_for(program: &Program, arguments: &SurviveArgs) -> bool {
+pub(in crate::commands) fn is_for(program: &Program, arguments: &SurviveArgs) -> bool {
     let path = Path::new(&arguments.system);
     if import::is_kubernetes(path) {
         return false;

@@ -1,0 +1,201 @@
+//! A row in words, which `test` and `review` share.
+
+use super::{Back, Carrier, Reach, Remedy, Row, SharedCause, Standing, Trial};
+use sim::text::counted;
+
+/// The most further runs, or settings, that are named.
+const NAMED_MOST: usize = 4;
+
+/// `web`, or `etcd1 to etcd3`.
+pub fn roles(roles: &[String]) -> String {
+    match roles {
+        [first, _, .., last] => format!("{first} to {last}"),
+        _ => roles.join(" and "),
+    }
+}
+
+fn listed(mut names: Vec<String>) -> String {
+    let more = names.split_off(names.len().min(NAMED_MOST));
+    names.extend((!more.is_empty()).then(|| format!("{} more", more.len())));
+    match names.split_last() {
+        Some((last, [_, ..])) => format!("{} and {last}", names[..names.len() - 1].join(", ")),
+        _ => names.concat(),
+    }
+}
+
+/// `3 of 3 replicas of web fell`.
+pub fn fallen(trial: &Trial) -> String {
+    match (trial.replicas, trial.fallen(), roles(&trial.roles)) {
+        (1, 0, roles) => format!("the one replica of {roles} stayed up"),
+        (1, _, roles) => format!("the one replica of {roles} fell"),
+        (replicas, fallen, roles) => format!("{fallen} of {replicas} replicas of {roles} fell"),
+    }
+}
+
+/// What other users lost: `4 confirmed writes were lost, and 12 of 240 requests failed`.
+pub fn lost(trial: &Trial) -> String {
+    let losses = trial.losses;
+    let (noun, work, verb) = if losses.are_messages {
+        ("message", "message", "had no effect in the end")
+    } else {
+        ("write", "request", "failed")
+    };
+    let gone = format!(
+        "{} {} lost",
+        counted(losses.writes, &format!("confirmed {noun}")),
+        if losses.writes == 1 { "was" } else { "were" }
+    );
+    let failed = format!("{} of {} {verb}", losses.failed, counted(losses.sent, work));
+    match (losses.writes, losses.failed) {
+        (0, 0) if losses.down_seconds >= 1.0 => {
+            format!("nothing was lost, but work waited for {:.0} s", losses.down_seconds)
+        }
+        (0, 0) => format!("nothing was lost, and no {work} failed"),
+        (0, _) => failed,
+        (_, 0) => gone,
+        _ => format!("{gone}, and {failed}"),
+    }
+}
+
+/// `it came back unaided after 4 s`.
+pub fn back(trial: &Trial) -> String {
+    let (watched, loops) = (trial.losses.watched_seconds, trial.falls.iter().any(|fall| fall.times > 2));
+    match trial.back {
+        Back::NeverDown => "it was never down".to_owned(),
+        Back::Unaided(after_ns) => {
+            format!("it came back unaided after {} s", after_ns.div_ceil(1_000_000_000).max(1))
+        }
+        Back::Partly | Back::No if loops => {
+            format!("it didn't come back: replicas still fell after each restart {watched:.0} s later")
+        }
+        Back::Partly => format!("it came back only in part within {watched:.0} s"),
+        Back::No => format!("it didn't come back within {watched:.0} s"),
+    }
+}
+
+fn carrier(carrier: &Carrier) -> String {
+    match carrier {
+        Carrier::Client(node) => format!("{node} sent it"),
+        Carrier::Retry(node) => format!("{node} retried it"),
+        Carrier::Proxy(node) => format!("{node} passed it on"),
+        Carrier::Delivery(node) => format!("{node} delivered it"),
+        Carrier::Redelivery(node) => format!("{node} redelivered it"),
+        Carrier::Replication(node) => format!("{node} replicated it"),
+        Carrier::File(path) => format!("the file {path} gave it"),
+    }
+}
+
+/// Who carried a deadly request to whom: `proxy-1 passed it on to web-1 and web-2`.
+pub fn carried(trial: &Trial) -> Option<String> {
+    let first = trial.falls.iter().filter_map(|fall| Some((carrier(fall.carrier.as_ref()?), "", fall)));
+    let later =
+        trial.falls.iter().filter_map(|fall| Some((carrier(fall.again.as_ref()?), " after a restart", fall)));
+    let mut all: Vec<(String, &str, Vec<String>)> = Vec::new();
+    for (how, when, fall) in first.chain(later) {
+        match all.iter_mut().find(|known| (&known.0, known.1) == (&how, when)) {
+            Some((.., nodes)) => nodes.push(fall.node.clone()),
+            None => all.push((how, when, vec![fall.node.clone()])),
+        }
+    }
+    let clauses =
+        Vec::from_iter(all.into_iter().map(|(how, when, nodes)| format!("{how} to {}{when}", listed(nodes))));
+    (!clauses.is_empty()).then(|| clauses.join("; "))
+}
+
+/// How far the wrong values of `row` got, a sentence each.
+pub fn pushed(row: &Row) -> Vec<String> {
+    let with = |reach: Reach| {
+        let pushes = row.trials.iter().filter_map(|trial| Some((trial, trial.push.as_ref()?)));
+        Vec::from_iter(
+            pushes
+                .filter(|(_, push)| push.reach == reach)
+                .map(|(trial, push)| format!("{} of {}", push.setting, roles(&trial.roles))),
+        )
+    };
+    if row.cause != SharedCause::Config || row.trials.is_empty() {
+        return Vec::new();
+    }
+    let [harmless, stopped] = [Reach::Harmless, Reach::Stopped].map(|reach| with(reach).len());
+    let tried = counted(row.trials.len() as u64, "wrong value");
+    let named = [
+        (Reach::All, "reached all replicas"),
+        (Reach::Latent, "struck only at the next restart"),
+        (Reach::Some, "reached some replicas"),
+    ];
+    let named = named.into_iter().filter(|(reach, _)| !with(*reach).is_empty()).map(|(reach, what)| {
+        let mut settings = with(reach);
+        settings.dedup();
+        format!("{} {what}: {}", with(reach).len(), listed(settings))
+    });
+    [format!("of {tried}, {stopped} stopped at the first replica, and {harmless} did no harm")]
+        .into_iter()
+        .chain(named)
+        .collect()
+}
+
+/// A change, and what happens with it.
+pub fn remedy(Remedy { change, then }: &Remedy) -> String {
+    format!("{change}; then {}, {}, and {}", fallen(then), lost(then), back(then))
+}
+
+/// The change that helps most, or else what can be said in its place. `None` if nothing needs help.
+pub fn advice(row: &Row) -> Option<String> {
+    let worst = row.worst()?;
+    if let Some(best) = row.best_remedy() {
+        return Some(format!("helps most: {}", remedy(best)));
+    }
+    let mut carriers = worst.falls.iter().flat_map(|fall| fall.again.iter().chain(&fall.carrier));
+    let untried = carriers.find_map(|carrier| match carrier {
+        Carrier::Redelivery(_) => Some("limit the deliveries of a message, and set it aside after those"),
+        Carrier::Retry(_) => Some("limit the retries of a request whose connection breaks"),
+        Carrier::Proxy(_) if worst.fallen() > 1 => {
+            Some("let no request whose connection breaks go to a further replica")
+        }
+        Carrier::Replication(_) | Carrier::File(_) => {
+            Some("keep a backup outside the replicas, since they all get the same writes")
+        }
+        _ => None,
+    });
+    let useless = (!row.remedies.is_empty()).then(|| {
+        format!("tried, and no help: {}", listed(row.remedies.iter().map(|one| one.change.clone()).collect()))
+    });
+    untried.map(|change| format!("not tried: {change}")).or(useless)
+}
+
+/// What stands in place of the runs of a row without any.
+pub fn absence(row: &Row) -> String {
+    match (row.standing, row.unjudged.first()) {
+        (Standing::Assumed, _) => "assumed, since only stand-ins run".to_owned(),
+        (Standing::NothingToPush, _) => "nothing to push: no program has a setting".to_owned(),
+        (_, Some(first)) if first.role.is_empty() => format!("not judged: {}", first.why),
+        _ => "not judged".to_owned(),
+    }
+}
+
+/// All of a row, a line each. `call` is the program's name.
+pub fn lines(row: &Row, call: &str) -> Vec<String> {
+    let unjudged = row.unjudged.iter().filter(|one| !one.role.is_empty() || !row.trials.is_empty());
+    let unjudged = unjudged.map(|one| {
+        format!("not judged: {}", [one.role.as_str(), &one.why].join(": ").trim_start_matches(": "))
+    });
+    let Some(worst) = row.worst() else { return [absence(row)].into_iter().chain(unjudged).collect() };
+    let mut lines = vec![format!("{}: {}", worst.event, fallen(worst))];
+    lines.extend(carried(worst));
+    lines.push(format!("{}; {}", lost(worst), back(worst)));
+    lines.extend(advice(row));
+    lines.push(format!(
+        "seed {}{}",
+        worst.seed,
+        worst.run.as_ref().map(|run| format!(": {call} replay {run}")).unwrap_or_default()
+    ));
+    lines.extend(pushed(row));
+    let others = row.trials[1..].iter().filter(|trial| trial.push.is_none());
+    lines
+        .extend(others.map(|trial| format!("also, {}: {}, and {}", trial.event, fallen(trial), back(trial))));
+    lines.extend(
+        (row.untried > 0).then(|| {
+            format!("a longer `--time-limit` would make {}", counted(row.untried as u64, "more run"))
+        }),
+    );
+    lines.into_iter().chain(unjudged).collect()
+}

@@ -1,0 +1,214 @@
+//! Runs one question under the steady load, and measures what it does to one set of replicas.
+
+use super::course::{Course, Recorder};
+use crate::cluster::stand_ins;
+use crate::question::Question;
+use crate::roles::{self, Role};
+use crate::seen::{Seen, Watcher, Watching};
+use crate::start::Start;
+use crate::system::{System, unshared};
+use crate::targets::Targets;
+use crate::timetable;
+use anyhow::Result;
+use catalogue::spread::{Back, Trial};
+use invariants::effects::Damage;
+use invariants::outage::Window;
+use scenarios::campaign::Campaign;
+use scenarios::runner::{self, Options};
+use scenarios::sandbox::Cut;
+use sim::description::{self, Work, Workload};
+use sim::history::Observer;
+use sim::plan::Plan;
+use std::sync::{Arc, Mutex};
+
+/// Why a cause has no run.
+pub(super) const OUT_OF_TIME: &str = "the time was up";
+
+/// A system that serves, and the time for one cause.
+pub(super) struct Bench<'a> {
+    pub(super) system: &'a System<'a>,
+    pub(super) start: &'a Start,
+    pub(super) campaign: Campaign,
+    /// The roles that serve.
+    pub(super) roles: Vec<Role>,
+}
+
+/// Roles whose nodes do the same work.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct ReplicaSet {
+    pub(super) roles: Vec<String>,
+    pub(super) nodes: Vec<String>,
+    /// How many of those run at once.
+    pub(super) replicas: usize,
+}
+
+/// Why a run tells nothing. Other runs may.
+#[derive(Debug)]
+pub(super) struct Void(pub(super) String);
+
+impl std::fmt::Display for Void {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Void {}
+
+/// A run that is over.
+pub(super) struct Ran {
+    pub(super) course: Course,
+    /// From the question's first fault until the question is over.
+    pub(super) window: Window,
+    /// The confirmed writes or messages that are gone in the end.
+    lost: u64,
+    seed: u64,
+    run: Option<String>,
+}
+
+impl<'a> Bench<'a> {
+    pub(super) fn new(system: &'a System<'a>, start: &'a Start, campaign: Campaign) -> Self {
+        Self { system, start, campaign, roles: roles::serving(&system.plan, &system.idle) }
+    }
+
+    /// The plan without faults.
+    pub(super) fn plan(&self) -> &Plan {
+        &self.system.plan
+    }
+
+    pub(super) fn has_only_stand_ins(&self) -> bool {
+        stand_ins::replace_application(self.plan(), &self.start.usage) && self.replica_sets().is_empty()
+    }
+
+    pub(super) fn is_pipeline(&self) -> bool {
+        Workload::of(&self.plan().settings).work == Work::Flows
+    }
+
+    /// The role of `node`, unless that is a client or a job.
+    pub(super) fn role_of(&self, node: &str) -> Option<&Role> {
+        self.roles.iter().find(|role| role.nodes.iter().any(|own| own == node))
+    }
+
+    /// The sets of the team's real programs: those of the description, and roles that run the same program in the same way.
+    pub(super) fn replica_sets(&self) -> Vec<ReplicaSet> {
+        let (described, stand_ins) = (description::System::of(self.plan()), stand_ins::all(self.plan()));
+        let is_real = |role: &&Role| role.is_program && !role.is_outside && !stand_ins.contains(&role.name);
+        let are_replicas = |one: &Role, other: &Role| {
+            described
+                .replicas
+                .iter()
+                .any(|set| set.roles.contains(&one.name) && set.roles.contains(&other.name))
+                || one.is_twin_of(other) && one.shares() == other.shares()
+        };
+        let mut sets: Vec<Vec<&Role>> = Vec::new();
+        for role in self.roles.iter().filter(is_real) {
+            match sets.iter_mut().find(|set| are_replicas(set[0], role)) {
+                Some(set) => set.push(role),
+                None => sets.push(vec![role]),
+            }
+        }
+        sets.iter().map(|set| ReplicaSet::of(set.iter().copied())).collect()
+    }
+
+    /// The results of `work` for those `items` that begin in time, in their order. The inner error says why one tells nothing.
+    pub(super) fn each<T: Sync, R: Send>(
+        &self,
+        items: &[T],
+        work: impl Fn(&T) -> Result<R> + Sync,
+    ) -> Result<Vec<Result<R, String>>> {
+        let sorted = |result: Result<R>| match result {
+            Ok(done) => Ok(Ok(done)),
+            Err(error) if error.is::<Void>() || error.is::<Cut>() => Ok(Err(error.to_string())),
+            Err(error) => Err(error),
+        };
+        self.campaign.map(items, work).into_iter().map(sorted).collect()
+    }
+
+    /// The plan that asks `question` of `base`, and its window.
+    pub(super) fn planned(&self, question: &Question, base: &Plan) -> (Plan, timetable::Slot) {
+        let (mut plan, slots) = timetable::plan(base, &[question], self.start.ready_ns, 0);
+        plan.variant = Some(question.name.clone());
+        (plan, slots[0])
+    }
+
+    /// Asks `question` of `base` in a run that is stored.
+    pub(super) fn run(&self, question: &Question, base: &Plan) -> Result<Ran> {
+        let (system, (plan, slot)) = (self.system, self.planned(question, base));
+        let course = Arc::new(Mutex::new(Course::new(&plan)));
+        let watching = Arc::new(Mutex::new(Watching::new(&plan, vec![slot], &system.idle, Arc::default())));
+        let report = system.limited(&Arc::default(), |limits| {
+            let observers: Vec<Box<dyn Observer>> =
+                vec![Box::new(Recorder(course.clone())), Box::new(Watcher(watching.clone()))];
+            let options = Options { store: Some(&system.store), observers, limits, ..Options::default() };
+            runner::run(&plan, system.stack, options)
+        })??;
+        if system.is_stopped() {
+            return Err(Void(OUT_OF_TIME.to_owned()).into());
+        } else if let Some(why) = report.nothing_served.clone().filter(|_| report.is_error) {
+            return Err(Void(format!("its run had an error: {why}")).into());
+        }
+        let (course, seen) = (unshared(course), unshared(watching).finish().remove(0));
+        let first_ns = question.harms.iter().map(|harm| harm.after_ns).min().unwrap_or(0);
+        let window =
+            Window { from_ns: slot.window.from_ns + first_ns, to_ns: slot.window.healed_ns, ..slot.window };
+        let lost = if self.is_pipeline() { course.lost_messages(&report) } else { self.lost_writes(&seen) };
+        Ok(Ran { course, window, lost, seed: plan.seed, run: report.stored.map(|stored| stored.name()) })
+    }
+
+    /// Asks `question` of `base`, and measures the replicas of `roles` while it lasts. `event` says what happens.
+    #[expect(dead_code, reason = "for wrong values")]
+    pub(super) fn trial(
+        &self,
+        question: &Question,
+        base: &Plan,
+        roles: &[String],
+        event: String,
+    ) -> Result<Trial> {
+        self.measured(&self.run(question, base)?, roles, event)
+    }
+
+    /// What `ran` has done to the replicas of `roles`, and to their users.
+    pub(super) fn measured(&self, ran: &Ran, roles: &[String], event: String) -> Result<Trial> {
+        let set = ReplicaSet::of(self.roles.iter().filter(|role| roles.contains(&role.name)));
+        let Ran { course, window, .. } = ran;
+        let Some((mut losses, served_ns)) = course.losses(*window) else {
+            return Err(Void("no request or message came during its run".to_owned()).into());
+        };
+        let mut falls = course.falls(&set.nodes, *window);
+        falls.truncate(set.replicas);
+        let down = falls.iter().filter(|fall| course.stays_down(&fall.node, *window)).count();
+        // Requests succeed while their work waits.
+        if down == set.replicas && roles.iter().all(|role| self.start.workers.contains(role)) {
+            (losses.lasting_share, losses.down_seconds) = (1.0, losses.watched_seconds);
+        }
+        let up_ns = falls.iter().filter_map(|fall| course.last_boot_ns(&fall.node, *window)).max();
+        let back = match served_ns.max(up_ns) {
+            _ if losses.lasting_share >= 0.5 => Back::No,
+            _ if losses.lasting_share > 0.0 || down > 0 => Back::Partly,
+            Some(at_ns) => Back::Unaided(at_ns.saturating_sub(window.from_ns)),
+            None => Back::NeverDown,
+        };
+        losses.writes = ran.lost;
+        let (roles, replicas, seed, run) = (set.roles, set.replicas, ran.seed, ran.run.clone());
+        Ok(Trial { roles, replicas, event, falls, push: None, losses, back, seed, run })
+    }
+
+    fn lost_writes(&self, seen: &Seen) -> u64 {
+        let caches = Targets::of(self.plan()).caches;
+        let of_stores = seen.data.iter().filter(|(store, _)| !caches.contains(&store.name));
+        let broken = seen.round.iter().flat_map(|round| &round.broken);
+        let of_requests =
+            broken.filter(|one| matches!(one.damage, Some((Damage::Lost | Damage::HalfDone, _))));
+        (of_stores.map(|(_, data)| data.lost).sum::<usize>()
+            + of_requests.map(|one| one.count).sum::<usize>()) as u64
+    }
+}
+
+impl ReplicaSet {
+    fn of<'a>(roles: impl Iterator<Item = &'a Role> + Clone) -> Self {
+        Self {
+            roles: roles.clone().map(|role| role.name.clone()).collect(),
+            nodes: roles.clone().flat_map(|role| role.nodes.clone()).collect(),
+            replicas: roles.map(|role| role.replicas).sum(),
+        }
+    }
+}

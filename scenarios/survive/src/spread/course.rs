@@ -1,0 +1,248 @@
+//! What one run shows of its processes, of the reads of a mark, and of its users.
+
+use crate::SECOND_NS;
+use catalogue::spread::{Fall, Losses};
+use invariants::Verdict;
+use invariants::outage::{Requests, Window};
+use invariants::tolerances::UNANSWERED_NS;
+use scenarios::runner::RunReport;
+use sim::history::{Down, Event, Fact, Hop, Observer};
+use sim::plan::Plan;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+/// The last time of a window, which shows what lasts. Later requests may be served after the window.
+const LAST_NS: [u64; 2] = [12 * SECOND_NS, 2 * SECOND_NS];
+/// Fewer failures in that time may be chance.
+const TELLING: u64 = 2;
+/// The steps that show that a consumer is done with a message, the surest first.
+const DONE: [Hop; 4] = [Hop::Committed, Hop::Written, Hop::Acknowledged, Hop::Taken];
+
+/// A process reads a mark.
+#[derive(Clone, Debug)]
+pub(super) struct Sighting {
+    pub(super) at_ns: u64,
+    pub(super) node: String,
+    pub(super) source: Source,
+    pub(super) kills: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Source {
+    Node(String),
+    File(String),
+}
+
+#[derive(Default)]
+struct Message {
+    /// The first time of each of its steps.
+    steps: Vec<(Hop, u64)>,
+    lacks_effect: bool,
+}
+
+pub(super) struct Course {
+    nodes: Vec<String>,
+    requests: Requests,
+    /// By node, when its processes fell, and when they started.
+    falls: BTreeMap<String, Vec<u64>>,
+    boots: BTreeMap<String, Vec<u64>>,
+    pub(super) sightings: Vec<Sighting>,
+    messages: BTreeMap<u64, Message>,
+    /// When the flows of a pipeline were learned, their producers, and else why there are none.
+    pub(super) learned_ns: Option<u64>,
+    pub(super) producers: BTreeSet<String>,
+    pub(super) unfollowed: Option<String>,
+}
+
+pub(super) struct Recorder(pub(super) Arc<Mutex<Course>>);
+
+impl Observer for Recorder {
+    fn observe(&mut self, event: &Event) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).note(event);
+    }
+}
+
+impl Message {
+    fn at(&self, steps: &[Hop]) -> Option<u64> {
+        self.steps.iter().find(|(step, _)| steps.contains(step)).map(|(_, at_ns)| *at_ns)
+    }
+
+    fn sent_ns(&self) -> Option<u64> {
+        self.at(&[Hop::Sent, Hop::SentUnconfirmed])
+    }
+}
+
+fn seconds(nanoseconds: u64) -> f64 {
+    Duration::from_nanos(nanoseconds).as_secs_f64()
+}
+
+#[expect(clippy::cast_precision_loss, reason = "a share")]
+fn share(part: u64, whole: u64) -> f64 {
+    part as f64 / whole.max(1) as f64
+}
+
+impl Course {
+    pub(super) fn new(plan: &Plan) -> Self {
+        let (falls, boots, sightings, messages, learned_ns, producers, unfollowed) = Default::default();
+        let (nodes, requests) =
+            (plan.nodes.iter().map(|node| node.name.clone()).collect(), Requests::new(plan));
+        Self { nodes, requests, falls, boots, sightings, messages, learned_ns, producers, unfollowed }
+    }
+
+    fn note(&mut self, event: &Event) {
+        self.requests.observe(event);
+        let node = || self.nodes.get(event.node.0 as usize).cloned().unwrap_or_default();
+        match &event.fact {
+            Fact::Boot { .. } => self.boots.entry(node()).or_default().push(event.at_ns),
+            // Operators stop and restart processes.
+            Fact::Exit { cause: Down::Stop | Down::Restart | Down::Crash } => {}
+            Fact::Exit { .. } => self.falls.entry(node()).or_default().push(event.at_ns),
+            Fact::Mark { from, file, kills, .. } => {
+                let peer = from.first().map(|peer| Source::Node(self.nodes[peer.0 as usize].clone()));
+                let source = peer.unwrap_or_else(|| Source::File(file.clone()));
+                self.sightings.push(Sighting { at_ns: event.at_ns, node: node(), source, kills: *kills });
+            }
+            Fact::Hop { message, step, at_ns, .. } => {
+                let message = self.messages.entry(*message).or_default();
+                message.steps.extend(message.at(&[*step]).is_none().then_some((*step, *at_ns)));
+            }
+            Fact::Tally { message, times: 0, .. } => {
+                self.messages.entry(*message).or_default().lacks_effect = true
+            }
+            Fact::Flow { producer, .. } => {
+                self.learned_ns.get_or_insert(event.at_ns);
+                self.producers.extend(sim::stack::listed_roles(producer).map(str::to_owned));
+            }
+            Fact::Unfollowed { reason, .. } => _ = self.unfollowed.get_or_insert_with(|| reason.clone()),
+            _ => {}
+        }
+    }
+
+    fn within<'a>(
+        all: &'a BTreeMap<String, Vec<u64>>,
+        node: &str,
+        window: Window,
+    ) -> impl Iterator<Item = u64> + 'a {
+        all.get(node)
+            .into_iter()
+            .flatten()
+            .copied()
+            .filter(move |at_ns| (window.from_ns..window.to_ns).contains(at_ns))
+    }
+
+    /// Those of `nodes` whose processes fell in `window`, in that order.
+    pub(super) fn falls(&self, nodes: &[String], window: Window) -> Vec<Fall> {
+        let fall = |node: &String| {
+            let times = Vec::from_iter(Self::within(&self.falls, node, window));
+            let after_ns = times.first()? - window.from_ns;
+            Some(Fall { node: node.clone(), after_ns, times: times.len(), carrier: None, again: None })
+        };
+        let mut all = Vec::from_iter(nodes.iter().filter_map(fall));
+        all.sort_by_key(|fall| fall.after_ns);
+        all
+    }
+
+    pub(super) fn last_boot_ns(&self, node: &str, window: Window) -> Option<u64> {
+        Self::within(&self.boots, node, window).last()
+    }
+
+    /// Whether `node` is down at the end of `window`, or still falls again in its last third.
+    pub(super) fn stays_down(&self, node: &str, window: Window) -> bool {
+        let falls = Vec::from_iter(Self::within(&self.falls, node, window));
+        let late_ns = window.to_ns - (window.to_ns - window.from_ns) / 3;
+        falls.last().is_some_and(|last_ns| {
+            self.last_boot_ns(node, window) < Some(*last_ns) || falls.len() > 1 && *last_ns >= late_ns
+        })
+    }
+
+    /// What users lose in `window`, and from when on they are served again, if they ever weren't. `None` if none asked.
+    pub(super) fn losses(&self, window: Window) -> Option<(Losses, Option<u64>)> {
+        let watched = Losses { watched_seconds: seconds(window.to_ns - window.from_ns), ..Losses::default() };
+        match self.learned_ns {
+            Some(_) => self.of_messages(window, Losses { are_messages: true, ..watched }),
+            None => self.of_requests(window, watched),
+        }
+    }
+
+    fn of_requests(&self, window: Window, mut losses: Losses) -> Option<(Losses, Option<u64>)> {
+        let counts = |from_ns: u64, to_ns: u64| {
+            let seen = self.requests.availability(Window { from_ns, healed_ns: from_ns, to_ns }, |_| true);
+            (seen.failed, seen.sent)
+        };
+        let (mut failing, mut served_ns) = (0.0, None);
+        for from_ns in (window.from_ns..window.to_ns).step_by(usize::try_from(SECOND_NS).ok()?) {
+            let (failed, sent) = counts(from_ns, window.to_ns.min(from_ns + SECOND_NS));
+            // A second without requests is like the one before.
+            failing = if sent == 0 { failing } else { share(failed, sent) };
+            served_ns = served_ns.max((failed > 0).then_some(from_ns + SECOND_NS));
+            (losses.failed, losses.sent) = (losses.failed + failed, losses.sent + sent);
+            losses.down_seconds += failing;
+        }
+        let [from_ns, to_ns] =
+            LAST_NS.map(|before_ns| window.to_ns.saturating_sub(before_ns).max(window.from_ns));
+        losses.lasting_share = match counts(from_ns, to_ns) {
+            (_, 0) => failing,
+            (failed, sent) if failed >= TELLING.min(sent) => share(failed, sent),
+            _ => 0.0,
+        };
+        (losses.sent > 0).then_some((losses, served_ns))
+    }
+
+    /// A pipeline is down while no message gets done, for longer than it pauses without faults.
+    fn of_messages(&self, window: Window, mut losses: Losses) -> Option<(Losses, Option<u64>)> {
+        let is_usual = |step: &Hop| {
+            self.messages.values().any(|one| one.at(&[*step]).is_some_and(|at| at < window.from_ns))
+        };
+        let done = [DONE.into_iter().find(is_usual)?];
+        let mut times = Vec::from_iter(self.messages.values().filter_map(|one| one.at(&done)));
+        times.retain(|at_ns| *at_ns < window.to_ns);
+        times.sort_unstable();
+        let (calm, later) = times.split_at(times.partition_point(|at_ns| *at_ns < window.from_ns));
+        let usual_ns = calm.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(0);
+        let (patience_ns, mut served_ns) = (UNANSWERED_NS.max(3 * usual_ns), None);
+        let ends = Vec::from_iter([window.from_ns].iter().chain(later).chain([&window.to_ns]).copied());
+        for pause in ends.windows(2).filter(|pair| pair[1] - pair[0] > SECOND_NS + 2 * usual_ns) {
+            losses.down_seconds += seconds(pause[1] - pause[0] - usual_ns);
+            served_ns = Some(pause[1]);
+        }
+        let due_ns = window.to_ns.saturating_sub(patience_ns);
+        let counts = |from_ns: u64| {
+            let due = self
+                .messages
+                .values()
+                .filter(|one| one.sent_ns().is_some_and(|at| (from_ns..due_ns).contains(&at)));
+            let waits = |one: &&Message| one.at(&done).is_none_or(|at_ns| at_ns >= window.to_ns);
+            (due.clone().filter(waits).count() as u64, due.count() as u64)
+        };
+        (losses.failed, losses.sent) = counts(window.from_ns);
+        losses.lasting_share = match counts(due_ns.saturating_sub(LAST_NS[0]).max(window.from_ns)) {
+            _ if ends[ends.len() - 2] < due_ns => 1.0,
+            (waiting, sent) if waiting >= TELLING => share(waiting, sent),
+            _ => 0.0,
+        };
+        Some((losses, served_ns))
+    }
+
+    /// The messages that their carrier has taken, and that have no effect and no prospect of one. The marked one doesn't count.
+    pub(super) fn lost_messages(&self, report: &RunReport) -> u64 {
+        let law = report.laws.iter().find(|law| law.law.name == invariants::messages::LAW.name);
+        if law.is_none_or(|law| law.finding.verdict != Verdict::Violated) {
+            return 0;
+        }
+        let sent_before = |at_ns: u64| {
+            self.messages.iter().rfind(|(_, one)| one.sent_ns().is_some_and(|sent| sent <= at_ns))
+        };
+        let marked =
+            self.sightings.first().and_then(|first| sent_before(first.at_ns)).map(|(number, _)| number);
+        let is_lost = |(number, one): &(&u64, &Message)| {
+            let waits = one.at(&[Hop::Left]).is_some() && one.at(&[Hop::Acknowledged, Hop::Taken]).is_none();
+            Some(*number) != marked
+                && one.lacks_effect
+                && one.at(&[Hop::Confirmed, Hop::SentUnconfirmed]).is_some()
+                && !waits
+                && one.at(&[Hop::SetAside]).is_none()
+        };
+        self.messages.iter().filter(is_lost).count() as u64
+    }
+}

@@ -1,0 +1,162 @@
+//! Chooses the requests that get a mark: a read and a write of an application, a write of a store, or a message.
+
+use crate::question::{Kind, Question, Setting};
+use crate::spread::bench::Bench;
+use crate::spread::course::{Course, Recorder};
+use crate::spread::marks::{Search, Value};
+use crate::system::unshared;
+use crate::{SECOND_NS, setting, stores};
+use anyhow::Result;
+use sim::description::{Work, Workload};
+use sim::fault::{Deadly, Inject};
+use sim::history::NodeIndex;
+use sim::secrets::Mask;
+use sim::world;
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// The mark of the requests that hogwash adds to the load.
+const MARK: &str = "hogwash-deadly-mark";
+/// The seconds in which a value must be sent, and those in which it may travel.
+const SENT_WITHIN: u64 = 6;
+const TRAVELS: u64 = 6;
+
+/// A request with a mark.
+pub(super) struct Request {
+    pub(super) mark: String,
+    /// Such as `one GET /`.
+    pub(super) words: String,
+    /// The node that sends it, and whether that is one of hogwash's clients.
+    pub(super) sender: String,
+    pub(super) is_from_outside: bool,
+    pub(super) writes: bool,
+    /// When it is sent, from the start of a question.
+    pub(super) after_ns: u64,
+    /// What has it sent, unless it is part of the load.
+    pub(super) settings: Vec<(String, Setting)>,
+}
+
+/// The requests, and the nodes that get bytes over TLS.
+pub(super) fn find(bench: &Bench<'_>) -> Result<(Vec<Request>, Vec<String>)> {
+    let plan = bench.plan();
+    let (search, producers, start_ns) = listen(bench)?;
+    let node = |index: NodeIndex| &plan.nodes[index.0 as usize];
+    let (workload, entrances) = (Workload::of(&plan.settings), stores::entrances(plan));
+    let values = search.finish(|index| !node(index).is_client());
+    let is_work = |value: &&&Value| match workload.work {
+        Work::Flows => producers.contains(&node(value.sender).role) && value.readers.len() > 1,
+        // Clients also probe the stores beside an application.
+        _ if workload.is_http => {
+            node(value.sender).is_client() && entrances.contains(&node(value.receiver).role)
+        }
+        _ => {
+            node(value.sender).is_client()
+                || workload.adapter(setting(plan, Workload::ADAPTER_KEY)) == Some(&node(value.sender).role)
+        }
+    };
+    let request = |value: &Value, words: String| Request {
+        mark: value.text.clone(),
+        words,
+        sender: node(value.sender).name.clone(),
+        is_from_outside: node(value.sender).is_client(),
+        writes: true,
+        after_ns: value.at_ns + 1 - start_ns,
+        settings: Vec::new(),
+    };
+    let noun =
+        if matches!(workload.work, Work::Flows | Work::Messages) { "one message" } else { "one write" };
+    let first = values
+        .iter()
+        .find(is_work)
+        .filter(|_| setting(plan, "workload.pages").is_empty() || !workload.is_http);
+    let mut all = Vec::from_iter(first.map(|value| request(value, noun.to_owned())));
+    // A program may give work an ID of its own before it hands that on.
+    let reached =
+        BTreeSet::from_iter(first.iter().flat_map(|value| &value.readers).map(|index| &node(*index).role));
+    let goes_further = |value: &&&Value| {
+        let is_own =
+            |index: NodeIndex| bench.role_of(&node(index).name).is_some_and(|role| role.instance.is_none());
+        let is_new = |index: &NodeIndex| {
+            let role = &node(*index).role;
+            is_own(*index)
+                && !reached.contains(role)
+                && *role != node(value.sender).role
+                && *index != value.receiver
+        };
+        is_own(value.sender) && value.readers.iter().any(is_new)
+    };
+    let second =
+        values.iter().find(goes_further).filter(|_| workload.is_http || workload.work == Work::Flows);
+    all.extend(second.map(|value| request(value, format!("one message of {}", node(value.sender).role))));
+    if workload.is_http {
+        all.splice(
+            ..0,
+            ["GET"].into_iter().chain(first.is_none().then_some("POST")).map(|method| added(bench, method)),
+        );
+    }
+    Ok((all, search.behind_tls.iter().map(|index| node(*index).name.clone()).collect()))
+}
+
+/// A request for a page of the load, which the first client sends once.
+fn added(bench: &Bench<'_>, method: &str) -> Request {
+    let plan = bench.plan();
+    let of_operations = bench.start.effects.iter().map(|(operation, _)| operation.as_str());
+    let mut words = ["workload.pages", "workload.http-read"]
+        .map(|key| setting(plan, key))
+        .into_iter()
+        .chain(of_operations)
+        .flat_map(str::split_whitespace);
+    let path = words
+        .find(|word| word.starts_with('/'))
+        .and_then(|path| path.split(['?', '{']).next())
+        .unwrap_or("/");
+    let settings = [
+        ("workload.poison", Setting::Text(format!("{method} {path}?{MARK}"))),
+        ("workload.poison-once", Setting::Text("true".to_owned())),
+        ("workload.poison-at", Setting::Start),
+    ];
+    Request {
+        mark: MARK.to_owned(),
+        words: format!("one {method} {path}"),
+        sender: plan
+            .nodes
+            .iter()
+            .find(|node| node.is_client())
+            .map(|node| node.name.clone())
+            .unwrap_or_default(),
+        is_from_outside: true,
+        writes: method != "GET",
+        after_ns: 0,
+        settings: settings.map(|(key, value)| (key.to_owned(), value)).into(),
+    }
+}
+
+/// What a run without faults sends from the start of a question on, the producers of its flows, and that start.
+fn listen(bench: &Bench<'_>) -> Result<(Search, BTreeSet<String>, u64)> {
+    // A pipeline's run lasts until its last fault.
+    let idle = Inject::Deadly(
+        Deadly::on(bench.roles.iter().flat_map(|role| role.nodes.clone()).collect(), MARK).harmless(),
+    );
+    let question = Question::new(Kind::Poison, &[], String::new()).and(SENT_WITHIN + TRAVELS, 1, idle);
+    let (plan, slot) = bench.planned(&question, bench.plan());
+    let start_ns = slot.window.from_ns;
+    let search = Search::new(start_ns..start_ns + SENT_WITHIN * SECOND_NS, Mask::of(&plan.secrets));
+    let (search, course) = (Arc::new(Mutex::new(search)), Arc::new(Mutex::new(Course::new(&plan))));
+    let (reading, stop) = (search.clone(), Arc::new(std::sync::atomic::AtomicBool::new(false)));
+    let (ends, end_ns) = (stop.clone(), slot.window.healed_ns);
+    let reader = move |written: sim::net::tap::Written<'_>| match written.at_ns < end_ns {
+        true => reading.lock().unwrap_or_else(PoisonError::into_inner).read(written),
+        false => ends.store(true, std::sync::atomic::Ordering::Relaxed),
+    };
+    bench.system.limited(&stop, |limits| {
+        let taps: (world::Listener, sim::net::tap::Reader) = (Box::new(|_, _| {}), Box::new(reader));
+        world::run_tapped(
+            &plan,
+            bench.system.stack.clone(),
+            vec![Box::new(Recorder(course.clone()))],
+            limits,
+            taps,
+        )
+    })??;
+    Ok((unshared(search), unshared(course).producers, start_ns))
+}

@@ -1,0 +1,92 @@
+//! Takes the power of hosts that share it.
+
+use super::bench::{Bench, OUT_OF_TIME, ReplicaSet};
+use crate::question::{Kind, Question};
+use crate::{SECOND_NS, questions};
+use anyhow::Result;
+use catalogue::spread::{Remedy, Row, SharedCause, Trial, Unjudged};
+use programs::known_products::Durable;
+use sim::fault::{Inject, On};
+use sim::plan::Plan;
+
+/// The seconds without power, and those in which the system may come back.
+const DARK: u64 = 3;
+const WATCHED: u64 = 45;
+
+pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
+    let all = questions(bench);
+    let results = bench.each(&all, |question| trial(bench, question, bench.plan()))?;
+    let (mut trials, mut unjudged) = (Vec::new(), Vec::new());
+    let late = results.is_empty().then(|| Err(OUT_OF_TIME.to_owned()));
+    for result in results.iter().cloned().chain(late) {
+        match result {
+            Ok(trial) => trials.push(trial),
+            Err(why) => unjudged.push(Unjudged { role: String::new(), why }),
+        }
+    }
+    let mut row = Row { unjudged, untried: all.len() - results.len(), ..Row::of(SharedCause::Power, trials) };
+    let losing = row.worst().filter(|worst| worst.losses.writes > 0);
+    if let Some(question) = losing.and_then(|worst| all.iter().find(|question| question.name == worst.event))
+    {
+        let remedy = |(change, plan): &(String, Plan)| {
+            Ok(Remedy { change: change.clone(), then: trial(bench, question, plan)? })
+        };
+        bench
+            .each(durable(bench).as_slice(), remedy)?
+            .into_iter()
+            .flatten()
+            .for_each(|one| row.add_remedy(one));
+    }
+    Ok(row)
+}
+
+/// The loss of all power, and that of one of each kind of domain.
+fn questions(bench: &Bench<'_>) -> Vec<Question> {
+    let mut all = questions::questions(bench.plan(), &bench.system.idle, bench.start);
+    let is_likely = |question: &Question| question.concern.as_ref().is_none_or(|concern| !concern.is_worst);
+    all.retain(|one| {
+        matches!(one.kind, Kind::ClusterRestart | Kind::ZoneLost | Kind::DomainPowerLoss) && is_likely(one)
+    });
+    all.dedup_by_key(|question| question.kind);
+    if !crate::cluster::is_cluster(bench.plan()) {
+        let nodes =
+            bench.roles.iter().filter(|role| !role.is_outside).flat_map(|role| role.nodes.clone()).collect();
+        let whole = Question::new(Kind::AllLosePower, &[], "all hosts lose power".to_owned());
+        all.insert(0, whole.and(0, DARK, Inject::PowerLoss(On { nodes })));
+    }
+    all.into_iter()
+        .map(|one| (one.length_ns / SECOND_NS, one))
+        .map(|(dark, one)| one.lasting(dark + WATCHED))
+        .collect()
+}
+
+/// The run of `question`, for the largest set of replicas that it hits. Stores count first, since only they can lose data.
+fn trial(bench: &Bench<'_>, question: &Question, plan: &Plan) -> Result<Trial> {
+    let ran = bench.run(question, plan)?;
+    let rank = |set: &ReplicaSet| {
+        let is_store = bench.role_of(&set.nodes[0]).is_some_and(|role| role.is_store() && !role.is_cache);
+        (!ran.course.falls(&set.nodes, ran.window).is_empty(), set.replicas, is_store)
+    };
+    let roles = bench.replica_sets().into_iter().max_by_key(rank).map(|set| set.roles).unwrap_or_default();
+    bench.measured(&ran, &roles, question.name.clone())
+}
+
+/// The plan in which stores confirm only what is on disk, with words for that; `None` if no such setting is known.
+fn durable(bench: &Bench<'_>) -> Option<(String, Plan)> {
+    let (mut plan, mut changes) = (bench.plan().clone(), Vec::new());
+    let software = programs::software(&plan, bench.system.stack.as_ref());
+    for set in bench.replica_sets() {
+        let mut title = None;
+        for role in &set.roles {
+            let version =
+                software.iter().find(|one| one.role == *role).and_then(|one| one.version.as_deref());
+            let Some(Ok(durable)) = Durable::of(&bench.plan().settings, role, version) else { continue };
+            durable.apply(&mut plan.settings, role);
+            title = Some(durable.title);
+        }
+        changes.extend(
+            title.map(|title| format!("`{title}` for {}", catalogue::spread::words::roles(&set.roles))),
+        );
+    }
+    (!changes.is_empty()).then(|| (format!("set {}", changes.join(" and ")), plan))
+}
