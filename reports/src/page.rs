@@ -154,7 +154,7 @@ fn changed_settings(plan: &Plan, stack: &dyn Stack) -> Vec<ChangedSetting> {
     changed.collect()
 }
 
-/// P^N compared with the run, for roles with several nodes that were ever down.
+/// The downtime of the roles with several nodes that were ever down.
 fn sharing(run: &PastRun) -> Vec<Sharing> {
     let (mut observer, measured) = SharingObserver::new(&run.plan);
     run.events().for_each(|event| observer.observe(&event));

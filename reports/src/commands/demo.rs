@@ -46,7 +46,7 @@ pub(crate) fn demo(program: &Program) -> Result<Exit> {
         last = Some((watched, reproduce));
     }
     if let (Some((watched, reproduce)), false) = (last, program.json()) {
-        conclusion::promised(&watched.sharing).iter().for_each(|line| println!("{line}"));
+        conclusion::replicas(&watched.sharing).iter().for_each(|line| println!("{line}"));
         show::ways_out(program, &watched.report, &reproduce);
     }
     Ok(exit)

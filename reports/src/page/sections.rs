@@ -70,7 +70,7 @@ pub(super) fn write(page: &Page<'_>, data: &Data<'_>, markup: &mut Markup) {
         section("laws", "What each law says", markup, |markup| account::laws(data, markup));
         section("ledger", "Ledger of requests", markup, |markup| account::ledger(data, markup));
         if !page.sharing.is_empty() {
-            section("sharing", "P^N and the measured value", markup, |markup| account::sharing(page, markup));
+            section("sharing", "Downtime of the replicas", markup, |markup| account::sharing(page, markup));
         }
         if !has_gaps {
             system_map(page, &subject, markup);

@@ -9,6 +9,7 @@ use super::path::Path;
 use super::story::{self, Record, Story};
 use invariants::{Verdict, processes};
 use scenarios::expectation::Judgement;
+use scenarios::library;
 use scenarios::store::{Broken, RunSummary, StoredRun};
 use serde::Serialize;
 use serde_json::{Map, Value, json};
@@ -111,6 +112,14 @@ impl<'a> Subject<'a> {
     /// Whether its story names what set the failure off.
     pub(crate) fn is_explained(&self) -> bool {
         self.story().is_some_and(Story::has_cause)
+    }
+
+    /// Whether it is a built-in scenario that has failed just as it is meant to, so that its own faults are the cause.
+    pub(crate) fn is_example(&self) -> bool {
+        let is_expected =
+            |one: &Broken| self.summary.judgements.get(&one.invariant) == Some(&Judgement::Expected);
+        let is_built_in = library::BUILT_IN.iter().any(|(name, _)| *name == self.plan.scenario);
+        is_built_in && !self.broken.is_empty() && self.broken.iter().all(is_expected)
     }
 
     /// A node's name, or `world`.

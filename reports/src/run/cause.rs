@@ -2,11 +2,16 @@
 
 use super::analysis::{Analysis, Block, Subject, Topic};
 use super::happened::Happened;
+use super::told;
+use invariants::processes::Exit;
 use scenarios::library;
+use sim::duration_text::readable;
 use sim::fault::Inject;
+use sim::history::Down;
 use sim::plan::Plan;
 use sim::stack::Stack;
 use sim::text::{counted, harmless};
+use std::collections::BTreeSet;
 
 fn setting<'a>(plan: &'a Plan, name: &str) -> Option<&'a str> {
     plan.settings.get(name).map(String::as_str)
@@ -30,10 +35,24 @@ pub(super) fn pushed(run: &Subject<'_>) -> Analysis {
 pub(super) fn poisoned(run: &Subject<'_>) -> Analysis {
     let mut found = Analysis::new("poison", Topic::Events, "Poison");
     if let Some(text) = poison(run.plan, run.happened) {
-        found.short_line("poison", &text, 1);
+        if run.is_example() && run.story().is_none() {
+            found.short_line(told::ID, format!("{text}."), 2);
+            crashes(run).into_iter().for_each(|sentence| found.line("", sentence));
+        } else {
+            found.short_line("poison", &text, 1);
+        }
         found.lead = Some(text);
     }
     found
+}
+
+/// A sentence about the nodes that ended without a fault's order.
+fn crashes(run: &Subject<'_>) -> Option<String> {
+    let is_own = |exit: &&Exit| exit.why.is_some() || exit.cause == Down::Abort;
+    let exits = Vec::from_iter(run.happened.exits.all().iter().filter(is_own));
+    let nodes = Vec::from_iter(BTreeSet::from_iter(exits.iter().map(|exit| run.node(exit.node))));
+    let (from, times) = (readable(exits.first()?.at_ns), counted(exits.len(), "time"));
+    Some(format!("From {from} on, a process ends {times}, on {}.", nodes.join(", ")))
 }
 
 pub(super) fn power(run: &Subject<'_>) -> Analysis {

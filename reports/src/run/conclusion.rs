@@ -1,4 +1,4 @@
-//! Summarizes a run: verdict, story, violations, faults, and P^N compared with the measured value.
+//! Summarizes a run: verdict, story, violations, faults, and the replicas that were down at once.
 
 use crate::run::analysis::{Analysis, Subject, Topic, VIOLATIONS_MOST};
 use crate::run::happened::Happened;
@@ -151,7 +151,7 @@ pub(crate) fn screen(
     // They get their room in this order.
     let glance = fitting(labelled(analyses, &AT_A_GLANCE));
     let harm = fitting(harm);
-    let shared = fitting(vec![promised(sharing)]);
+    let shared = fitting(vec![replicas(sharing)]);
     let others = fitting(others);
     let events = fitting(about(analyses, Topic::Events));
     let clues = fitting(about(analyses, Topic::Cause));
@@ -182,14 +182,8 @@ pub(crate) fn lines(
     lines.extend(about(Topic::Events));
     lines.extend(settings(run, stack));
     lines.extend(about(Topic::Cause));
-    lines.extend(promised(sharing));
-    lines.extend(figures.and_then(Figures::line).map(|text| line("requests", &text)));
-    lines.extend(report.outage.map(|outage| line("outage", &outage.to_string())));
-    if report.outage.zip(figures).is_some_and(|(outage, figures)| figures.has_fewer_failures(outage.failed)) {
-        let text =
-            format!("that includes those which waited over {}, and succeeded later", readable(UNANSWERED_NS));
-        lines.push(line("", &text));
-    }
+    lines.extend(replicas(sharing));
+    lines.extend(requests(report, figures));
     lines.extend(about(Topic::Requests));
     if report.nothing_served.is_none() {
         lines.extend(names("held", &report.laws, |law| law.finding.verdict == Verdict::Held));
@@ -202,6 +196,23 @@ pub(crate) fn lines(
     lines.extend(lesson(report, stack));
     lines.extend(about(Topic::Setup));
     lines
+}
+
+/// The longest outage, and what became of all requests. A request that fails in an outage may still succeed later.
+fn requests(report: &RunReport, figures: Option<&Figures>) -> Vec<String> {
+    let late =
+        report.outage.zip(figures).map_or(0, |(outage, all)| outage.failed.saturating_sub(all.failures()));
+    let outage = report.outage.map(|outage| line("outage", &outage.to_string()));
+    let waited = readable(UNANSWERED_NS);
+    let later = (late > 0).then(|| {
+        line(
+            "",
+            &format!("at least {late} of them succeeded later, after a retry or a wait of over {waited}"),
+        )
+    });
+    let all = figures.and_then(|all| all.line(late > 0)).map(|text| line("requests", &text));
+    let lines = if late > 0 { [outage, later, all] } else { [all, outage, None] };
+    lines.into_iter().flatten().collect()
 }
 
 /// The summary of `analysis`.
@@ -390,18 +401,11 @@ fn settings(run: &Subject<'_>, stack: &dyn Stack) -> Vec<String> {
     if changed.is_empty() { Vec::new() } else { wrapped("settings", &changed.join(" "), TEXT_LINES_MOST) }
 }
 
-/// P^N and the measured value for the role with the largest difference.
-pub(crate) fn promised(sharing: &[Sharing]) -> Vec<String> {
+/// The role whose replicas were all down for the longest time.
+pub(crate) fn replicas(sharing: &[Sharing]) -> Vec<String> {
     let at_once = sharing.iter().filter(|sharing| sharing.nodes > 1 && sharing.all_down_ns > 0);
-    let worst = at_once.max_by(|one, other| {
-        let factor = |sharing: &Sharing| sharing.observed() / sharing.claimed();
-        factor(one).total_cmp(&factor(other))
-    });
-    let lines = |worst: &Sharing| {
-        let worth = worst.worth().map(|worth| line("", &worth));
-        std::iter::once(line(&format!("P^{}", worst.nodes), &worst.brief())).chain(worth).collect()
-    };
-    worst.map(lines).unwrap_or_default()
+    let worst = at_once.max_by_key(|sharing| (sharing.all_down_ns, sharing.nodes));
+    worst.map(|worst| lines_of("replicas", &worst.together())).unwrap_or_default()
 }
 
 /// The names of the laws with a given verdict, on one line.

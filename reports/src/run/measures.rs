@@ -68,7 +68,7 @@ impl Figures {
                 .iter()
                 .filter_map(|(name, ns)| Some(format!("{name} {}", sim::duration_text::readable((**ns)?))));
             let times = times.collect::<Vec<_>>().join(", ");
-            let well = format!("{requests} requests, {} succeeded", succeeded(*availability));
+            let well = format!("{requests} requests, {} succeeded in the end", succeeded(*availability));
             lines.push(if times.is_empty() { well } else { format!("{well}: {times}") });
         }
         let busy = utilisation.iter().map(|(role, share)| {
@@ -79,17 +79,23 @@ impl Figures {
         lines
     }
 
-    /// Whether fewer than `count` requests have failed for good.
-    #[expect(clippy::cast_precision_loss, reason = "for a share")]
-    pub(crate) fn has_fewer_failures(&self, count: u64) -> bool {
-        self.availability.is_some_and(|share| ((1.0 - share) * self.requests as f64).round() < count as f64)
+    /// Number of requests that have failed for good.
+    #[expect(
+        clippy::cast_precision_loss,
+        clippy::cast_possible_truncation,
+        clippy::cast_sign_loss,
+        reason = "a share of a count"
+    )]
+    pub(crate) fn failures(&self) -> u64 {
+        self.availability.map_or(0, |share| ((1.0 - share) * self.requests as f64).round() as u64)
     }
 
     /// The most important figures in short; `None` without requests.
-    pub(crate) fn line(&self) -> Option<String> {
+    pub(crate) fn line(&self, has_late_ones: bool) -> Option<String> {
         let latency = self.latency_ns.p99_ns.map(|ns| format!(", p99 {}", sim::duration_text::readable(ns)));
-        let succeeded = succeeded(self.availability?);
-        Some(format!("{}, {succeeded} succeeded{}", self.requests, latency.unwrap_or_default()))
+        let (succeeded, when) =
+            (succeeded(self.availability?), if has_late_ones { " in the end" } else { "" });
+        Some(format!("{}, {succeeded} succeeded{when}{}", self.requests, latency.unwrap_or_default()))
     }
 }
 

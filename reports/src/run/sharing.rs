@@ -1,21 +1,20 @@
-//! Compares P^N with what happened in a run.
+//! How long the replicas of a role were down, each and all at once.
 //!
-//! "A node fails with probability P, so N nodes fail together with P^N" holds only for independent failures.
-//! A run measures how long each node of a role was down, which gives P and P^N, and how long all of them were
-//! down at once. A program that runs again may serve nobody, so after all were down, they count as down until users are served.
+//! A program that runs again may serve nobody, so after all were down, they count as down until users are served.
+//! A run has no P for P^N: a node's downtime here comes from the very outage that P^N would have to predict. Reviews compare
+//! with P^N, from yearly rates.
 
 use invariants::outage::{Outage, Requests, SHARE_OF_REPLICA};
 use invariants::tolerances::CALM_NS;
-use render::figures::rough;
 use serde::Serialize;
-use sim::duration_text;
+use sim::duration_text::readable;
 use sim::history::{Event, Fact, NodeIndex, Observer};
 use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
-/// P^N and the measured value for a role.
+/// The downtime of a role.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Sharing {
@@ -36,51 +35,22 @@ pub struct Sharing {
 }
 
 impl Sharing {
-    /// P: share of time that a node was down.
-    pub fn probability(&self) -> f64 {
-        self.down_ns_mean / seconds(self.window_ns) / 1e9
-    }
-
-    /// P^N: expected share of time with all nodes down if they failed independently.
-    pub fn claimed(&self) -> f64 {
-        self.probability().powi(i32::try_from(self.nodes).unwrap_or(i32::MAX))
-    }
-
-    /// Measured share of time with all nodes down.
-    pub fn observed(&self) -> f64 {
-        seconds(self.all_down_ns) / seconds(self.window_ns)
-    }
-
-    /// Number of independent nodes that would be down together for as long: ln(observed) / ln(P). `None` if
-    /// all were never down, or always.
-    pub fn effective_nodes(&self) -> Option<f64> {
-        let (probability, observed) = (self.probability(), self.observed());
-        (observed > 0.0 && probability < 1.0).then(|| observed.ln() / probability.ln())
-    }
-
-    /// Two lines: P^N, and the measured value.
+    /// Two lines: the downtime of a node, and that of all at once.
     pub fn lines(&self) -> [String; 2] {
         let Self { role, nodes, .. } = self;
-        let window = duration_text::readable(self.window_ns);
-        let claim = format!(
-            "a {role} node was down {:.1} s of {window}: P = {:.4}, so P^{nodes} predicts all {nodes} down {} of the time",
-            self.down_ns_mean / 1e9,
-            self.probability(),
-            percent(self.claimed()),
-        );
-        let cause = self.cause();
-        let happened = match self.worth() {
-            Some(worth) => format!(
-                "all {nodes} were down at once for {:.1} s{cause}: {} of the time, {:.0} times as much; {worth}",
-                seconds(self.all_down_ns),
-                percent(self.observed()),
-                self.observed() / self.claimed(),
-            ),
-            None => format!(
-                "the {nodes} were never all down at once{cause}: one run is not enough to estimate this; use `fuzz`"
-            ),
+        let (down, window) = (self.down_ns_mean / 1e9, readable(self.window_ns));
+        let together = match self.all_down_ns {
+            0 => format!("the {nodes} {role} nodes were never all down at once{}", self.cause()),
+            _ => self.together(),
         };
-        [claim, happened]
+        [format!("a {role} node was down for {down:.1} s of {window}, on average"), together]
+    }
+
+    /// How long all nodes were down at once.
+    pub(crate) fn together(&self) -> String {
+        let Self { role, nodes, .. } = self;
+        let (down, window) = (seconds(self.all_down_ns), readable(self.window_ns));
+        format!("all {nodes} {role} nodes were down at once for {down:.1} s of {window}{}", self.cause())
     }
 
     /// What they shared, in brackets.
@@ -92,30 +62,6 @@ impl Sharing {
         let shared: Vec<String> = shared.collect();
         if shared.is_empty() { String::new() } else { format!(" ({})", shared.join(", ")) }
     }
-
-    /// P^N and the measured value in one sentence.
-    pub(crate) fn brief(&self) -> String {
-        let Self { role, nodes, .. } = self;
-        let (claimed, observed) = (percent(self.claimed()), percent(self.observed()));
-        format!(
-            "predicts all {nodes} {role} nodes down {claimed} of the time; it was {observed}{}",
-            self.cause()
-        )
-    }
-
-    /// Effective redundancy: how many independent nodes would have been as good; `None` if they were never all down.
-    pub(crate) fn worth(&self) -> Option<String> {
-        let (nodes, effective) = (self.nodes, self.effective_nodes()?);
-        Some(if effective < 1.05 {
-            format!("{nodes} replicas protected no better than one")
-        } else {
-            format!("{nodes} replicas protected as well as {effective:.1} independent ones")
-        })
-    }
-}
-
-fn percent(share: f64) -> String {
-    format!("{} %", rough(share * 100.0))
 }
 
 #[expect(clippy::cast_precision_loss, reason = "for ratios")]
@@ -322,20 +268,17 @@ mod tests {
     }
 
     #[test]
-    fn nodes_that_share_a_feed_are_worth_one() {
+    fn nodes_that_share_a_feed_are_down_at_once() {
         let outage = "10s world fault-start fault=0 nodes=0,1,2\n10s queue-1 exit cause=power-loss\n\
                       10s queue-2 exit cause=power-loss\n10s queue-3 exit cause=power-loss\n\
                       20s queue-1 boot incarnation=2\n20s queue-2 boot incarnation=2\n20s queue-3 boot incarnation=2";
         let [sharing] = measure(outage).try_into().expect("one role");
-        assert!((sharing.probability() - 0.1).abs() < 1e-12 && (sharing.observed() - 0.1).abs() < 1e-12);
-        assert!((sharing.claimed() - 1e-3).abs() < 1e-12);
-        assert!((sharing.effective_nodes().expect("it happened") - 1.0).abs() < 1e-12);
+        assert_eq!(sharing.all_down_ns, 10_000_000_000);
         assert_eq!(
             sharing.lines(),
             [
-                "a queue node was down 10.0 s of 100s: P = 0.1000, so P^3 predicts all 3 down 0.1 % of the time",
-                "all 3 were down at once for 10.0 s (all share power=A): 10 % of the time, 100 times as much; \
-                 3 replicas protected no better than one",
+                "a queue node was down for 10.0 s of 100s, on average",
+                "all 3 queue nodes were down at once for 10.0 s of 100s (all share power=A)",
             ]
         );
     }
@@ -350,7 +293,7 @@ mod tests {
             (sharing.down_ns_mean - 25e9 / 3.0).abs() < 1.0,
             "the run's window ends at 100 s: {sharing:?}"
         );
-        assert_eq!(sharing.effective_nodes(), None);
+        assert_eq!(sharing.lines()[1], "the 3 queue nodes were never all down at once");
     }
 
     #[test]

@@ -23,13 +23,21 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
         found.line("cause", text);
         return Analysis { title: "Cause".to_owned(), lead: Some(text.to_owned()), ..found };
     }
-    let text = any_of(all);
-    found.short_line("cause", format!("possibly {text}"), 3);
     // The top of the page names these already.
-    if has_lead(&[cause::poisoned, cause::pushed, cause::power]) {
+    let is_named = has_lead(&[cause::poisoned, cause::pushed, cause::power]);
+    if all.len() == 1 && run.is_example() {
+        if has_lead(&[cause::poisoned]) {
+            return found;
+        }
+        found.title = "Cause".to_owned();
+        found.short_line("cause", &all[0], 3);
+    } else {
+        found.short_line("cause", format!("possibly {}", any_of(all.clone())), 3);
+    }
+    if is_named {
         found.is_only_summary = true;
     } else {
-        found.lead = Some(text);
+        found.lead = Some(any_of(all));
     }
     found
 }

@@ -437,3 +437,22 @@ fn an_export_has_the_partition_of_its_story_or_calls_it_simulated() {
     // The crash is still to come then, but it has taken nothing.
     has(&exported("late --from 15s")["simulated"].to_string(), &["db-1 is cut off"]);
 }
+
+#[test]
+fn the_built_in_example_of_poison_says_first_what_happened_and_predicts_nothing() {
+    let text = Folder::new("", "").says("run poison/arpanet-1980 --variant never-set-aside");
+    let first = text.lines().nth(1).unwrap();
+    has(first, &["  story     1 client sent pictures that crash each worker", "a process ends", "worker-4"]);
+    has(&text, &["  replicas  all 4 worker nodes were down at once for"]);
+    assert!(!text.contains("possibly") && !text.contains("P^"), "{text}");
+}
+
+#[test]
+fn requests_that_fail_in_an_outage_and_succeed_later_are_told_so() {
+    let scenario = "duration = '15s'\nworkload = { clients = 4, rate = '5/s' }
+        fault = [{ at = '2s', for = '8s', inject.power-loss = { role = 'queue' } }]";
+    let text = Folder::new(scenario, "").says("run x.toml");
+    let (outage, all) = text.split_once("  requests  ").unwrap();
+    has(outage, &["requests failed", "of them succeeded later"]);
+    has(all, &["100 % succeeded in the end"]);
+}

@@ -1,4 +1,4 @@
-//! Verdicts, ledger, explanation and P^N.
+//! Verdicts, ledger, explanation and the downtime of replicas.
 
 use super::super::Page;
 use super::super::data::{Data, LawData};
