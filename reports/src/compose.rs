@@ -179,7 +179,7 @@ pub(crate) fn add_lines_of_flows(
                 return Vec::new();
             };
             if !program.common.quiet {
-                eprintln!("starting the system with probes, to find the lines of code …");
+                eprintln!("starting the system with tracers, to find the lines of code …");
             }
             survive::flow_lines(
                 &run.plan,

@@ -6,6 +6,9 @@
 //! A twin may have nothing left for the law to judge. Each of the last few faults and requests is taken away in turn, and
 //! the last one without which the law isn't violated is the decisive step. If that is a fault, it is also delayed by 1 ms, 20 ms,
 //! 200 ms and 2 s. The first delay that passes gives the nearest twin.
+//!
+//! Housekeeping is no suspect, so hogwash also traces a run without any fault or request, and leaves out the lines that run
+//! there too. If a server takes over in the run's story, what it executes and logs in the second before that comes first.
 
 mod crashed;
 mod interrupted;
@@ -110,10 +113,10 @@ pub fn compare(
     found.add_suspects(shrunk, &failing, &twins);
     if twins.is_empty() {
         found.gaps.push(match edits.len() {
-            _ if pace.is_over() => "time was up before a passing twin was found".to_owned(),
-            0 => "it has no passing twin, since it fails without any fault or request".to_owned(),
+            _ if pace.is_over() => "time was up before a control run was found".to_owned(),
+            0 => "it has no passing control run, since it fails without any fault or request".to_owned(),
             count => format!(
-                "it has no passing twin: none of its last {count} steps can be left out to make the law hold"
+                "it has no passing control run: none of its last {count} steps can be left out to make the law hold"
             ),
         });
     }
@@ -183,7 +186,7 @@ impl Comparison {
         let unnamed = self.functions.iter().find(|function| function.name.is_empty());
         self.gaps.extend(unnamed.map(|function| {
             format!(
-                "`{}` lacks symbols, so some of its places are addresses, as `addr2line` takes them",
+                "`{}` lacks symbols, so some of its suspects are addresses, as `addr2line` takes them",
                 function.file
             )
         }));

@@ -64,7 +64,7 @@ pub(crate) fn table(hits: &Hits) -> String {
 pub(crate) fn show(summary: &Summary) {
     let hits = hits(summary);
     if !hits.is_empty() {
-        println!("  {} of fault, and how often each hit a node of each tier:", counted(hits.len(), "kind"));
+        println!("  {} of fault, and how often each hit a node of each role:", counted(hits.len(), "kind"));
         print!("{}", table(&hits));
     }
 }

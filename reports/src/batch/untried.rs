@@ -24,7 +24,7 @@ pub(crate) fn tables(stack: &dyn Stack, summary: &Summary) -> Vec<Table> {
     let hit = hits.values().flat_map(|roles| roles.keys()).map(String::as_str);
     let own = stack.roles().iter().filter(|_| is_own).map(|role| role.name);
     let roles: BTreeSet<&str> = hit.chain(own).filter(|role| *role != sim::plan::CLIENT_ROLE).collect();
-    let mut faults = Table::new("pairs of a fault and a tier", Some(roles.len()));
+    let mut faults = Table::new("pairs of a fault and a role", Some(roles.len()));
     for (kind, role) in kinds::open().flat_map(|kind| roles.iter().map(move |role| (kind.word, *role))) {
         faults.add(kind, role, hits.get(kind).is_some_and(|roles| roles.contains_key(role)));
     }

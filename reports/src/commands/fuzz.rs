@@ -118,7 +118,7 @@ fn run(
     suites.iter().try_for_each(|suites| suites.explain(&summary))?;
     if let Some(url) = &arguments.publish {
         let files = remote::publish(&program.common.store, url)?;
-        eprintln!("{} of this store are in {url} now", counted(files, "file"));
+        eprintln!("{} of this results folder are in {url} now", counted(files, "file"));
     }
     Ok((exit(program, &summary, &how, &finished), summary))
 }

@@ -34,7 +34,7 @@ pub(crate) fn merge(program: &Program, arguments: &MergeArgs) -> Result<Exit> {
         }
         merged => {
             if has_sweep {
-                eprintln!("note: these stores have a sweep too, which `--batch sweep` merges");
+                eprintln!("note: these folders have a sweep too, which `--batch sweep` merges");
             }
             (merged?, Vec::new())
         }

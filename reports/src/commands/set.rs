@@ -44,7 +44,7 @@ pub(super) fn joined(mut verb: Verb, stack: &dyn Stack) -> Result<Verb> {
         _ => return Ok(verb),
     };
     if !is_sweep && set.iter().any(|(name, _)| name == OF_SWEEPS) {
-        bail!("`--set {OF_SWEEPS}` needs `fuzz --sweep`, since only a sweep has dense runs");
+        bail!("`--set {OF_SWEEPS}` needs `fuzz --sweep`, since only a sweep has chaos runs");
     }
     if !is_sweep && set.iter().any(|(name, _)| name == scope::SWEEP_RUNS) {
         bail!("`--set {}` needs `fuzz --sweep`", scope::SWEEP_RUNS);

@@ -437,7 +437,7 @@ fn show(program: &Program, files: &Files<'_>, survey: &Survey<'_>) -> Vec<anyhow
     unwritten.extend(outputs::write(program, files.flags, scanning::report(survey)));
     match kept::write(&program.common.store, survey) {
         Ok(path) => path.iter().for_each(|path| say(program, &format!("Page: {}", path.display()))),
-        Err(error) => eprintln!("warning: the store can't keep the findings: {error}"),
+        Err(error) => eprintln!("warning: the results folder can't keep the findings: {error}"),
     }
     unwritten
 }

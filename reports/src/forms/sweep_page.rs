@@ -179,7 +179,7 @@ fn strikes(body: &mut Markup, swept: &Swept) {
         });
     }
     if !swept.styles.is_empty() {
-        table(body, &["style", "dense runs"], |rows| {
+        table(body, &["style", "chaos runs"], |rows| {
             swept.styles.iter().for_each(|(name, count)| cells(rows, &[name.clone(), of_style(*count)]));
         });
     }

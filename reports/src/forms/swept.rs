@@ -23,7 +23,7 @@ pub(crate) fn lines(swept: &Swept, replay: impl Fn(&Find) -> Option<String>) -> 
         State::Error => format!("a run without any added fault reached a limit, so {nothing} was tried"),
         _ if swept.roles.is_empty() => "it has only clients, so nothing was tried".to_owned(),
         State::Stopped if swept.moments == 0 && swept.strikes.keys().eq([&Family::Dense]) => {
-            "stopped after its first dense runs, before its calls were counted".to_owned()
+            "stopped after its first chaos runs, before its calls were counted".to_owned()
         }
         _ => {
             let since = match swept.warm_ns {
@@ -70,11 +70,11 @@ pub(crate) fn lines(swept: &Swept, replay: impl Fn(&Find) -> Option<String>) -> 
     if !swept.styles.is_empty() {
         let styles =
             Vec::from_iter(swept.styles.iter().map(|(name, count)| format!("{name} {}", of_style(*count))));
-        lines.push(format!("  dense runs by style: {}", harmless(&styles.join(", "))));
+        lines.push(format!("  chaos runs by style: {}", harmless(&styles.join(", "))));
     }
     for one @ Avoided { law, message, .. } in &swept.avoided {
         lines.push(format!(
-            "  dense runs have left out {} after {law}: {}",
+            "  chaos runs have left out {} after {law}: {}",
             need(one),
             harmless(&brief(message))
         ));
@@ -86,7 +86,7 @@ pub(crate) fn lines(swept: &Swept, replay: impl Fn(&Find) -> Option<String>) -> 
 pub(crate) fn notice(notice: &Notice<'_>) -> Option<String> {
     Some(match notice {
         Notice::Avoids(avoided) => {
-            let (runs, had) = (counted(avoided.pause, "dense run"), counted(avoided.runs, "run"));
+            let (runs, had) = (counted(avoided.pause, "chaos run"), counted(avoided.runs, "run"));
             format!(
                 "the next {runs} leave out {}, which a failure of `{}` seems to need after {had}",
                 need(avoided),
@@ -98,13 +98,13 @@ pub(crate) fn notice(notice: &Notice<'_>) -> Option<String> {
         }
         Notice::Repeats => format!("note: {REPEATS}"),
         Notice::Fills => {
-            "all known strikes are tried; dense runs with new faults take the rest of the time".to_owned()
+            "all planned faults are tried; chaos runs with new faults take the rest of the time".to_owned()
         }
         Notice::Left(time) if time.as_secs() >= WAIT_S => {
             let unit_s = if time.as_secs() < 2 * 3600 { 60 } else { 3600 };
             let time = readable(time.as_secs().div_ceil(unit_s).saturating_mul(unit_s * 1_000_000_000));
             format!(
-                "the known strikes will take about {time} more; `--time-limit` ends it earlier, and the same command continues"
+                "the planned faults will take about {time} more; `--time-limit` ends it earlier, and the same command continues"
             )
         }
         _ => return None,

@@ -47,7 +47,9 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
         let kinds = Vec::from_iter(unusual).join(", ");
         found.line(
             "disks",
-            format!("Antithesis has no such faults: {kinds}; shrinking shows whether they are needed"),
+            format!(
+                "a harness may not expect these faults: {kinds}; shrinking shows whether they are needed"
+            ),
         );
     }
     if let Some((from_ns, by_ns)) = latency {

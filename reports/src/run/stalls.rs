@@ -134,7 +134,7 @@ impl Stalls {
         }
         let has_none = |inject: &Inject| matches!(inject, Inject::Stall(stall) if Pick::list(&stall.only).is_some_and(|all| all.is_empty()));
         if plan.faults.iter().any(|fault| has_none(&fault.inject)) {
-            blocks.push(Block::Text("no stall is needed, only the fault's probes or traps: if the program checks its own code, give the fault `atomics = false`".to_owned()));
+            blocks.push(Block::Text("no stall is needed, only the fault's tracers or traps: if the program checks its own code, give the fault `atomics = false`".to_owned()));
         }
         blocks
     }

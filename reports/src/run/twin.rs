@@ -71,17 +71,17 @@ pub(crate) fn details(comparison: &Comparison, is_whole: bool) -> Vec<Block> {
         Row::of([moment(one.at_ns), one.node.clone(), format!("{}{others}", place(one))])
     };
     let title = match functions.iter().any(|one| one.is_interrupted || one.has_crashed) {
-        true => "suspects: code that a passing twin doesn't run, or that is cut short",
-        false => "suspects: code that a passing twin doesn't run",
+        true => "suspects: code that a control run doesn't execute, or that is cut short",
+        false => "suspects: code that a control run doesn't execute",
     };
     blocks.extend(listed(title, "function", functions.iter().map(function).collect(), is_whole));
     if functions.is_empty() && *twins > 0 && gaps.is_empty() {
-        blocks.push(Block::Text("no code is a suspect, since passing twins run all of it too".to_owned()));
+        blocks.push(Block::Text("no code is a suspect, since control runs execute all of it too".to_owned()));
     }
     let line =
         |one: &Logged| Row::of([moment(one.at_ns), one.node.clone(), one_line(&one.line, LETTERS_MOST)]);
     blocks.extend(listed(
-        "suspects: lines that the nearest passing twin doesn't log",
+        "suspects: lines that the nearest control run doesn't log",
         "line",
         logged.iter().map(line).collect(),
         is_whole,

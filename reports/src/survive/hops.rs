@@ -7,15 +7,15 @@ use survive::hops::{Counts, Route};
 /// A commit may name many writes.
 const WORDS_MAX: usize = 48;
 
-/// Such as `POST /orders: nothing lost or doubled in 14 gaps`.
+/// Such as `POST /orders: nothing lost or doubled in 14 experiments`.
 pub(super) fn sentence(Route { operation, total, latest, .. }: &Route<'_>) -> String {
-    let gaps = counted(total.judged(), "gap");
+    let tried = counted(total.judged(), "experiment");
     let answer = match (total.lost, total.doubled) {
-        _ if total.judged() == 0 => "no gap is judged".to_owned(),
-        (0, 0) => format!("nothing lost or doubled in {gaps}"),
-        (lost, 0) => format!("lost in {lost} of {gaps}"),
-        (0, doubled) => format!("doubled in {doubled} of {gaps}"),
-        (lost, doubled) => format!("lost in {lost} and doubled in {doubled} of {gaps}"),
+        _ if total.judged() == 0 => "no experiment is judged".to_owned(),
+        (0, 0) => format!("nothing lost or doubled in {tried}"),
+        (lost, 0) => format!("lost in {lost} of {tried}"),
+        (0, doubled) => format!("doubled in {doubled} of {tried}"),
+        (lost, doubled) => format!("lost in {lost} and doubled in {doubled} of {tried}"),
     };
     let remarks = [
         latest.map(|late| format!("; late in {}, {}", total.late, late_words(late))),

@@ -175,7 +175,7 @@ pub(super) fn caveats(plan: &Plan, start: &Start, answers: &[Answer]) -> Vec<Str
         names(&|role| has_keys && start.workers.contains(&role.name))
             .map(|names| format!("the jobs of {names} aren't checked: only what clients read back is")),
         names(&|role| has_load && stores.iter().any(|store| store.is_probe && store.name == role.name))
-            .map(|names| format!("hogwash writes probe keys of its own to {names}, and reads them back")),
+            .map(|names| format!("hogwash writes test keys of its own to {names}, and reads them back")),
         names(&|role| role.is_cache).map(|names| format!("taken as a cache, which may lose data and which users should do without: {names}")),
         names(&|role| !role.is_cache && start.expiring.contains(&role.name))
             .map(|names| format!("all that the application writes to {names} expires or may be evicted, so it may lose data")),

@@ -41,7 +41,7 @@ fn the_trial_names_what_an_adapter_does_wrong() {
     assert_says(&tried("", ""), 0, &["ok cas", "ok transact", "the adapter works"]);
     assert_says(&tried("get put", "put"), 2, &[r#"gives `"two"`, where `"one"` is right"#]);
     assert_says(&tried("get put", "get"), 2, &["answers `reading` to", "log to the standard error"]);
-    assert_says(&tried("add count", "count"), 2, &["where a whole number is due"]);
+    assert_says(&tried("add count", "count"), 2, &["where a whole number is expected"]);
     assert_says(&tried("get put delete", "delete"), 2, &["with exit code 1", "KeyError: 'name'"]);
     assert_says(&tried("get put add", ""), 2, &["offers `add` without `count`"]);
     assert_says(&tried("get put", "put:short"), 2, &["values may have 4000 bytes"]);

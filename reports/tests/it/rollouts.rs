@@ -184,7 +184,7 @@ fn the_sweep_of_a_compose_file_has_the_faults_of_its_seeds_in_the_runs_of_one_st
     // A tab separates the styles, since a space would end the argument.
     let others = "blackout contention quick walk calls bursts relay slow".replace(' ', "\t");
     let line = "fuzz compose.yaml --sweep --jobs 1 --time-limit 20s --set workload.operations= --store runs";
-    place.expect(&format!("{line} --set workload.skip-styles={others}"), 0, &["dense runs by style: plain "]);
+    place.expect(&format!("{line} --set workload.skip-styles={others}"), 0, &["chaos runs by style: plain "]);
     let plans = std::fs::read_dir(place.0.path().join("runs/.sweep")).unwrap();
     let plans = String::from_iter(plans.map(|file| std::fs::read_to_string(file.unwrap().path()).unwrap()));
     assert!(plans.contains("name = \"sweep-1-crash"), "{plans}");

@@ -138,7 +138,7 @@ fn a_sweep_finds_the_bug_behind_a_loud_one_and_shrinking_names_its_needs() {
         found == [true; 2]
     });
     let (last, dense) = (lines.last().unwrap(), lines[0]["strike"]["faults"][0].as_str().unwrap());
-    assert!(dense.contains(" faults ("), "it begins with a dense run: {dense}");
+    assert!(dense.contains(" faults ("), "it begins with a chaos run: {dense}");
     assert!(last["sweeps"][0]["avoided"].as_array().is_some_and(|all| !all.is_empty()), "{last}");
     let failures = last["failures"].as_array().unwrap();
     let quiet = failures.iter().find(|one| one["message"].as_str().unwrap().contains("watches"));

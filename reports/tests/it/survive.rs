@@ -214,7 +214,7 @@ fn lost_probe_keys_are_not_the_applications_data_and_a_cache_may_lose_them() {
     }
     let store = beside("{ image: redis }");
     store.has(1, &["not-durable:db"]);
-    store.says("probe writes to db");
+    store.says("test writes to db");
     store.says("survived with `--appendonly yes --appendfsync always` for db");
     let cache = beside("{ image: redis, command: [redis-server, --save, ''] }");
     cache.has(4, &[]);

@@ -1,4 +1,7 @@
 //! Finds out whether a compose file is a pipeline, and aims faults at the steps of its messages.
+//!
+//! If all faults wait for a message or for another fault, 1024 neighbouring seeds share one start, which lasts until the flows
+//! are learned.
 
 use crate::model::Condition;
 use crate::service::Service;

@@ -6,6 +6,9 @@
 //!
 //! Each run begins without faults, until its flows are learned. Runs share that time as their [boot](sim::boot). Then the steps of messages trigger the plan's faults, one after
 //! the other. When those are over, the stores are read until nothing is due.
+//!
+//! A topic without an effect and with fewer than four messages is no flow only if it is a broadcast, or ends before the first
+//! message of a flow is delivered. Otherwise it is not judged.
 
 mod aims;
 mod carried;

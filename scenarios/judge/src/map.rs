@@ -1,4 +1,7 @@
 //! Makes the [map](sim::description::map) of a system from a run without faults. It only listens, and so changes nothing in that run.
+//!
+//! The start ends once the system works and the map hasn't grown for three simulated seconds. A program without a connection
+//! gets ten seconds, and a pipeline runs for eight deliveries.
 
 mod places;
 mod start;

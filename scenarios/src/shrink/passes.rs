@@ -373,7 +373,7 @@ impl Shrinking<'_, '_> {
         for role in roles {
             let kept: Vec<NodePlan> =
                 self.plan.nodes.iter().filter(|node| node.role != role).cloned().collect();
-            self.take("a tier", with_nodes(&self.plan, &kept).into_iter().collect());
+            self.take("a role", with_nodes(&self.plan, &kept).into_iter().collect());
         }
         let clients = self.plan.nodes.iter().filter(|node| node.is_client()).cloned().collect();
         self.minimize("nodes", clients, |plan, kept| {

@@ -412,7 +412,7 @@ impl Answer {
     /// What happened to data. Probe keys are named as such.
     pub fn data(&self) -> String {
         let lost = |(store, count): (&String, &usize)| {
-            let noun = if self.probed.contains(store) { "probe write" } else { "write" };
+            let noun = if self.probed.contains(store) { "test write" } else { "write" };
             format!("{} to {store}", counted(*count, noun))
         };
         let stale_ns =
@@ -434,7 +434,7 @@ impl Answer {
             None if self.kept.is_empty() => NOT_CHECKED.to_owned(),
             None if self.is_all_checked => "kept".to_owned(),
             None if self.kept.iter().all(|store| self.probed.contains(store)) => {
-                format!("kept in {} (probe keys only)", self.kept.join(", "))
+                format!("kept in {} (test keys only)", self.kept.join(", "))
             }
             None => format!("kept in {}", self.kept.join(", ")),
         }

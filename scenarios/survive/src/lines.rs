@@ -25,9 +25,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// How long the stand-in for outside services may take to pass a call on.
 const PASSING_NS: u64 = 20_000_000;
-const UNENDED: &str = "a second run with probes didn't end";
+const UNENDED: &str = "a second run with tracers didn't end";
 const STOPPED: &str = "the survey ended before they were found; its `--check` shows them";
-const DIFFERS: &str = "a second run with probes doesn't make these calls";
+const DIFFERS: &str = "a second run with tracers doesn't make these calls";
 
 impl Watched {
     fn timelines(&self, ids: &[&str]) -> BTreeMap<String, Timelines> {
@@ -92,7 +92,7 @@ impl System<'_> {
     /// Starts the system with probes in place of one job's, and then makes the experiments that are `ordered`.
     pub(crate) fn watch_early(&self, ordered: Option<Receiver<Plan>>) {
         self.end_trunk();
-        self.studied.pace.tell("a job starts the system with probes, to find the lines of code …");
+        self.studied.pace.tell("a job starts the system with tracers, to find the lines of code …");
         let watched = self.watch(&[], ordered);
         *self.studied.watched.lock().unwrap_or_else(PoisonError::into_inner) = watched;
         self.studied.pace.end_lines();

@@ -8,6 +8,9 @@
 //! account. The next step follows 5 s later.
 //!
 //! Before and after the rollout, the clients also send values of many sizes.
+//!
+//! If the messages of a flow lack the ID by which hogwash found their effects, it starts the versions of that stage afresh.
+//! The rollout fails if the messages have no effect there either.
 
 mod amounts;
 mod books;

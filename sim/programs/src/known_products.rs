@@ -2,6 +2,34 @@
 //!
 //! To add a product, write `known_products/NAME.rs` and its entrypoint `known_products/NAME.sh`, beside its row in
 //! [`sim::description::products`]. One whose nodes form a cluster has a `Clustering` too.
+//!
+//! The grammars of their configuration files:
+//!
+//! | product | a comment may end a line | case of names | includes that are followed |
+//! |---|---|---|---|
+//! | NATS | yes | ignored | `include` |
+//! | Redis | no | ignored | `include` |
+//! | etcd | yes | ignored | |
+//! | Kafka | no | counts | |
+//! | ZooKeeper | no | counts | `dynamicConfigFile` |
+//! | RabbitMQ | yes | counts | `conf.d`, `include` |
+//! | PostgreSQL, with `config_file` | yes | ignored | `include`, `include_if_exists`, `include_dir` |
+//! | MySQL, MariaDB | yes | ignored | `!include`, the usual folders |
+//! | PgBouncer | no | counts | `%include` |
+//!
+//! What a host's package gets beside its configuration:
+//!
+//! | product | option | why |
+//! |---|---|---|
+//! | Kafka, ZooKeeper | `-XX:TieredStopAtLevel=1`, `-XX:+UseSerialGC`, `-XX:-UsePerfData` | saves CPU time |
+//! | Kafka, ZooKeeper | the JIT compiles later, with a fixed number of threads; bytecode isn't verified | saves CPU time |
+//! | ZooKeeper | `preAllocSize=1024` | saves CPU time |
+//! | RabbitMQ in a cluster | Erlang's `+IOs false` | saves CPU time |
+//! | Kafka | smaller indexes, and a smaller buffer for the log cleaner | saves CPU time |
+//! | Kafka | a listener with the node's name, if all listeners advertise `localhost` or an IP address | clients run on other nodes |
+//! | ZooKeeper | `admin.enableServer=false` | a folder of jars may lack its web server |
+//! | RabbitMQ | a list of peers, in place of a script with `join_cluster` or Bitnami's variables | the host lacks those scripts |
+//! | all | names, peers and replication, for a scenario's role with `count` and no such settings | to form a cluster |
 
 mod clustering;
 mod durable;

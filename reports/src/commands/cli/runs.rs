@@ -87,7 +87,7 @@ pub struct CampaignArgs {
     /// Start no further run after the first failure that isn't in the baseline
     #[arg(long)]
     pub fail_fast: bool,
-    /// Do only part K of N of the work; `merge` joins the stores of all parts
+    /// Do only part K of N of the work; `merge` joins the results of all parts
     #[arg(long, value_name = "K/N")]
     pub shard: Option<scenarios::campaign::Shard>,
     /// Fail (exit 5) if a run or a question was left out or not judged, or a fault or law was never tested
@@ -141,7 +141,7 @@ pub struct FuzzArgs {
     /// Inject faults at one moment after another: crashes and power losses at its system calls, also during recovery, clock steps and damaged files
     #[arg(long, requires = "scenarios", conflicts_with = "publish")]
     pub sweep: bool,
-    /// With --sweep: start this older file of the system, and put the faults of dense runs inside the rolling upgrade and its rollback
+    /// With --sweep: start this older file of the system, and put the faults of chaos runs inside the rolling upgrade and its rollback
     #[cfg(not(hogwash_lean))]
     #[arg(long, value_name = "OLD", requires = "sweep", conflicts_with = "variant")]
     pub from: Option<String>,
@@ -283,7 +283,7 @@ impl MergeArgs {
     pub(crate) fn refuse_files_of_surveys(&self) -> anyhow::Result<()> {
         anyhow::ensure!(
             [&self.json, &self.markdown, &self.html].iter().all(|path| path.is_none()),
-            "`--json`, `--markdown` and `--html` are for the shards of a survey, and these stores have none"
+            "`--json`, `--markdown` and `--html` are for the shards of a survey, and these folders have none"
         );
         Ok(())
     }

@@ -63,7 +63,7 @@ pub(super) fn markdown(
             Vec::from_iter(step.into_iter().chain(analysis::lines(&twin::details(comparison, false))));
         let _ = write!(
             text,
-            "## Where to look\n\nA twin is a passing run that differs in one step.\n\n{}",
+            "## Where to look\n\nA control run is a passing run that differs in one step.\n\n{}",
             block(&lines.join("\n"))
         );
     }

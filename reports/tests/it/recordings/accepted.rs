@@ -80,7 +80,7 @@ fn a_job_that_never_runs_is_lost_also_if_its_worker_polls_seldom_or_its_result_e
     needs_programs!();
     for take in ["poll", "expiring"] {
         let words = [
-            "POST /orders: lost in 1 of 1 gap",
+            "POST /orders: lost in 1 of 1 experiment",
             "is acknowledged, and then lost  [high, fails]",
             "still not done after 12 h",
         ];
@@ -98,10 +98,10 @@ fn work_behind_a_lease_is_late_unless_the_team_has_a_deadline() {
         &lease,
         &quickly(&[TAKEN]),
         0,
-        &["POST /orders: nothing lost or doubled in 1 gap; late in 1, done after 5 min"],
+        &["POST /orders: nothing lost or doubled in 1 experiment; late in 1, done after 5 min"],
     );
     let with_deadline = [&quickly(&[TAKEN])[..], &["--set=workload.effects-within=1min"]].concat();
-    run(&folder, &lease, &with_deadline, 1, &["POST /orders: lost in 1 of 1 gap"]);
+    run(&folder, &lease, &with_deadline, 1, &["POST /orders: lost in 1 of 1 experiment"]);
 }
 
 #[test]

@@ -1,4 +1,7 @@
 //! Tells the sends, confirmations and deliveries of a carrier that isn't decoded, by the values that pass it.
+//!
+//! A send is confirmed by its commit or its successful answer. In an unknown protocol, that is the answer which sends get
+//! without faults.
 
 use super::heard::{self, Chunk, Heard, Passage, Values, What};
 use super::names::LONG;

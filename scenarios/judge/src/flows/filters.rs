@@ -1,4 +1,7 @@
 //! Tells the messages that a consumer skips on purpose, such as refunds or tests, from those that it loses.
+//!
+//! A missing effect is no loss if the run shows the same without a fault: in entries that are trimmed or overwritten between
+//! two looks, or in a kind of message that is also skipped while no fault is near.
 
 use super::flow::{Effect, Flow};
 use super::trail::Message;

@@ -1,4 +1,6 @@
 //! Finds the values in the bytes of any protocol, each with the word before it.
+//!
+//! A value is a word with a digit. One with fewer than eight letters counts only after the same word, such as its name in JSON.
 
 use super::names::LONG;
 use base64::Engine as _;

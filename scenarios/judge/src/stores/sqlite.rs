@@ -1,4 +1,7 @@
 //! SQLite. It has no server to ask, so its files are read, and written back under the running programs.
+//!
+//! The statements can't be seen, only the locks on the database file. So a write is named by the tables that change, and a read
+//! may use any table.
 
 use super::sql::{ROWS_MAX, TOO_BUSY, TOO_LARGE, keyed, rows_max};
 use super::{NewIds, Saved, Snapshot, Table};

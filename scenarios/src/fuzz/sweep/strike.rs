@@ -84,7 +84,7 @@ impl Family {
             Self::Pair => "pairs of points",
             Self::Mix => "mixes of faults",
             Self::Partition => "partitions",
-            Self::Dense => "dense runs",
+            Self::Dense => "chaos runs",
             Self::Stall => "stalled threads",
         }
     }

@@ -264,7 +264,7 @@ pub(super) fn unconfirmed(failure: Answer) -> Answer {
     if !has_fault(&failure) && failure.stage.is_none() {
         return failure;
     }
-    let causes = vec![format!("it failed in a screening: {}", failure.brief())];
+    let causes = vec![format!("it failed in a run with other experiments: {}", failure.brief())];
     Answer { outcome: Outcome::Undecided, broken: Vec::new(), causes, ..failure }
 }
 

@@ -60,7 +60,7 @@ impl fmt::Display for OneSided {
 impl Obstacle {
     fn words(self) -> &'static str {
         match self {
-            Self::NoRun => "the run with probes has no result",
+            Self::NoRun => "the run with tracers has no result",
             Self::TooLarge => "the change is too large",
             Self::NoProbe => "no service is seen to run this language",
             Self::NoMap => "no source map or line table of a running program has this version",

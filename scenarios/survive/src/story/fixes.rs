@@ -60,7 +60,7 @@ pub(super) fn usual(
             "write a file under another name and rename it, then commit its row; delete in the opposite order, and sweep up files without a row"
         }
         (Damage::HalfDone, _) if callees.len() > 1 || is_call => {
-            "store the work that is still due in the same transaction, and let a worker retry it until it is done (an outbox)"
+            "store the pending work in the same transaction, and let a worker retry it until it is done (an outbox)"
         }
         (Damage::Lost, _) if lasting.clone().any(is_lost_by_sqlite) => {
             "answer with success only after the commit, and set `PRAGMA synchronous = EXTRA`: otherwise a power loss can undo SQLite's last commit"

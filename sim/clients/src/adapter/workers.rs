@@ -139,7 +139,7 @@ impl Process {
     fn open(&self, offered: &Value) -> Result<(), Trouble> {
         let mut offers: Vec<String> = serde_json::from_value(offered.clone()).map_err(|_| {
             broken(&format!(
-                "answers {} to `open`, where the list of its operations is due",
+                "answers {} to `open`, where the list of its operations is expected",
                 quoted(&offered.to_string())
             ))
         })?;
@@ -343,7 +343,7 @@ impl Worker {
         let result = result?;
         read(&result).ok_or_else(|| {
             let [result, request] = [result, request].map(|json| quoted(&json.to_string()));
-            broken(&format!("answers {result} to {request}, where {due} is due"))
+            broken(&format!("answers {result} to {request}, where {due} is expected"))
         })
     }
 

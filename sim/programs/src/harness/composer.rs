@@ -2,6 +2,12 @@
 //!
 //! The workload's seed draws the template, and its first, singleton and last command. Each of the plan's requests is the start of
 //! another command, so shrinking removes commands as it does requests.
+//!
+//! If no command has begun, or kills have ended all of them and no last one can run, one more runs without faults, unless the
+//! template has only a singleton. So that even short commands overlap, hogwash starts many parallel drivers and `anytime_`
+//! commands together, and holds their threads for up to 1 ms after some system calls.
+//!
+//! A doubtful command runs again after 5 s, and then after growing pauses within `finish-within`.
 
 use super::templates::{self, Command, Kind};
 use super::{EXEMPT, FINISH_WITHIN, TEMPLATE, await_setup, sdk, throttle};

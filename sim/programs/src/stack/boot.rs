@@ -21,13 +21,13 @@ pub(super) const SETTINGS: &[Setting] = &[
     ),
     Setting {
         name: "workload.skip-styles",
-        why: "the styles of dense runs that a sweep leaves out, separated by spaces",
+        why: "the styles of chaos runs that a sweep leaves out, separated by spaces",
         default: "",
         kind: SettingKind::Text,
     },
     Setting {
         name: "workload.plain-faults",
-        why: "set by hogwash for a compose file: the faults that a sweep has only in its dense runs of the style `plain`",
+        why: "set by hogwash for a compose file: the faults that a sweep has only in its chaos runs of the style `plain`",
         default: "",
         kind: SettingKind::Text,
     },
@@ -39,13 +39,13 @@ pub(super) const SETTINGS: &[Setting] = &[
     },
     Setting {
         name: boot::BOOT,
-        why: "set by hogwash, so that runs share a boot: load and faults wait until all programs are ready, but no longer than this",
+        why: "set by hogwash, so that runs share one start: load and faults wait until all programs are ready, but no longer than this",
         default: "0s",
         kind: SettingKind::Duration,
     },
     Setting {
         name: boot::SHARED_SEED,
-        why: "set by hogwash, so that the seeds of a pipeline share a boot: the seed of all but the faults and the workload",
+        why: "set by hogwash, so that the seeds of a pipeline share one start: the seed of all but the faults and the workload",
         default: "0",
         kind: SettingKind::Number { least: 0, most: u32::MAX as u64 },
     },

@@ -44,7 +44,7 @@ pub(super) const SETTINGS: &[Setting] = &[
     },
     Setting {
         name: HURRY,
-        why: "set by hogwash for dense runs, which then take less CPU time: whether faults count only some calls of the kinds `send` and `answer`, and `timer-slack` lengthens `epoll_wait` too",
+        why: "set by hogwash for chaos runs, which then take less CPU time: whether faults count only some calls of the kinds `send` and `answer`, and `timer-slack` lengthens `epoll_wait` too",
         default: "false",
         kind: SettingKind::Flag,
     },

@@ -235,7 +235,7 @@ impl Pile<'_> {
         let piled = self.row.piled?;
         Some(match self.row.fills {
             Some(fills) => format!("of {piled} requests, each replica lets {fills} get to the call"),
-            None => format!("the pile ends at {piled} requests, which show no bound"),
+            None => format!("the pile-up ends at {piled} requests, which show no bound"),
         })
     }
 }

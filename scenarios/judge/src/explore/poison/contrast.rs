@@ -116,7 +116,7 @@ impl Client<'_> {
             .await
         {
             Err(Stop::Skip(Skip::NeedsFreshRun(why))) => {
-                Ok(Contrast::Unknown(format!("its aftermath isn't compared with a control: {why}")))
+                Ok(Contrast::Unknown(format!("the later requests aren't compared with a control run: {why}")))
             }
             result => result,
         }

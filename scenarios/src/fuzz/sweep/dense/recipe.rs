@@ -71,11 +71,14 @@ impl Recipe {
                 Target::Leader => "mostly the leader",
                 Target::Several => "often several nodes",
             };
-            parts.extend([format!("{kinds} on {target}"), format!("a beat of {}", readable(self.beat_ns))]);
+            parts.extend([
+                format!("{kinds} on {target}"),
+                format!("a time unit of {}", readable(self.beat_ns)),
+            ]);
         }
         let moments = self.triggers.iter().map(|trigger| match trigger {
             Trigger::Calls => "system calls",
-            Trigger::RareSteps => "rare steps",
+            Trigger::RareSteps => "rare file operations",
             Trigger::Operations => "operations",
             Trigger::Elections => "elections",
             Trigger::CatchUps => "catch-ups",

@@ -109,7 +109,7 @@ impl<'a> Pile<'a> {
         let mut built = self.build().await;
         if !built.stall.has_calls() {
             built.stall.release();
-            return Err("no request of the pile gets to that call".to_owned());
+            return Err("no request of the pile-up gets to that call".to_owned());
         }
         self.measure(&mut built).await;
         self.check_budget(limit);
