@@ -10,10 +10,11 @@ use sim::stack::{SettingKind, Stack};
 pub(super) const OF_SWEEPS: &str = "workload.skip-styles";
 
 /// The keys of a role that are lists or maps, with a space between their items.
-const LISTS: [&str; 12] = [
+const LISTS: [&str; 13] = [
     "after",
     "aliases",
     "bad-env",
+    "bad-setting",
     "env",
     "folders",
     "networks",

@@ -6,6 +6,8 @@
 #[path = "../../../sim/tests/common/needs.rs"]
 mod needs;
 
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod bad_config;
 mod batches;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod books;

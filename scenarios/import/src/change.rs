@@ -40,12 +40,14 @@ use sim::plan::Plan;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-/// The key of Compose that only a rehearsal reads.
+/// The key of Compose that only a rehearsal and the push of a wrong value read.
 const UPDATE_CONFIG: &str = "deploy.update_config";
 
-/// Takes that key out of those that `service` lists as ignored.
-pub(crate) fn use_update_config(service: &mut crate::service::Service) {
-    service.deployment.ignored.retain(|key| key != UPDATE_CONFIG);
+/// Takes that key out of those that `service` lists as ignored, if the command `is_change` or the service is updated in batches.
+pub(crate) fn use_update_config(service: &mut crate::service::Service, is_change: bool) {
+    if is_change || service.update_batch().is_some() {
+        service.deployment.ignored.retain(|key| key != UPDATE_CONFIG);
+    }
 }
 
 /// One version of a system.

@@ -148,6 +148,11 @@ impl Service {
         service
     }
 
+    /// How many of its containers an update replaces at a time, unless that is all.
+    pub(super) fn update_batch(&self) -> Option<u32> {
+        self.deployment.rules.update_batch.filter(|batch| u64::from(*batch) < self.deployment.replicas)
+    }
+
     pub(super) fn role(&self) -> String {
         role(&self.name)
     }

@@ -272,7 +272,11 @@ fn order(service: &Service, all: &[Service]) -> Vec<(&'static str, String)> {
     } else {
         let is_server = service.runs_server() || service.is_published;
         keys.extend(workload::port(service).filter(|_| is_server).map(|port| ("ready", port.to_string())));
-        if let Some(check) = service.health.as_deref().filter(|_| is_awaited(Condition::Healthy)) {
+        let batch = service.update_batch();
+        keys.extend(batch.map(|batch| (programs::misconfig::BATCH, batch.to_string())));
+        if let Some(check) =
+            service.health.as_deref().filter(|_| is_awaited(Condition::Healthy) || batch.is_some())
+        {
             let rules = &service.deployment.rules;
             keys.push(("health", quoted(check)));
             keys.extend(rules.health_timeout.map(|time| ("health-timeout", duration(time))));

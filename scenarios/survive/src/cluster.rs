@@ -6,7 +6,8 @@ mod risk;
 pub mod stand_ins;
 
 pub use crate::roles::is_cluster;
-pub(crate) use questions::{all, domain, topology};
+pub(crate) use latent::SYNCED;
+pub(crate) use questions::{all, domain, rollout_seconds, topology};
 
 use crate::question::{Concern, Kind};
 use crate::roles::Link;

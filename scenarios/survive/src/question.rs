@@ -61,6 +61,8 @@ pub struct Question {
     /// Set if it takes away only what users should be served without.
     pub(crate) spare: Option<Spare>,
     pub(crate) harms: Vec<Harm>,
+    /// The nodes that an operator replaces, each batch once all are healthy again.
+    pub(crate) batches: Vec<Vec<String>>,
     /// A digest of the steps of the operations that it is about.
     pub(crate) steps: String,
     /// See [`judge::Experiment`].
@@ -157,6 +159,7 @@ impl Question {
             is_stateless: false,
             spare: None,
             harms: Vec::new(),
+            batches: Vec::new(),
             steps: String::new(),
             topic: None,
             cost: 0,

@@ -3,9 +3,11 @@
 use super::setting;
 use programs::cluster::{self, Setup};
 use programs::known_products::{Instance, Kind};
+use programs::misconfig::{self, Host};
 use serde::{Deserialize, Serialize};
 use sim::fault::On;
 use sim::plan::Plan;
+use sim::text::fill_placeholders;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long Docker lets a container stop.
@@ -162,10 +164,25 @@ impl Role {
         self.aliases.iter().chain([&self.name]).find_map(|name| find(text, name))
     }
 
-    /// `text` with a host that doesn't exist in place of this role.
-    pub(crate) fn misspelt_in(&self, text: &str) -> Option<String> {
-        let at = self.position_in(text)?;
-        Some(format!("{}wrong-{}", &text[..at], &text[at..]))
+    /// The word of `value` that names it or one of its nodes as a host. An address counts before a plain word.
+    pub(crate) fn host_in<'a>(&self, value: &'a str) -> Option<Host<'a>> {
+        let aliases = self
+            .aliases
+            .iter()
+            .flat_map(|alias| self.nodes.iter().map(|node| fill_placeholders(alias, node)));
+        let names = BTreeSet::from_iter(aliases.chain(self.nodes.iter().chain([&self.name]).cloned()));
+        // `app.py` is no host, unlike `db-0.db.shop:5432` and `db.shop.svc`.
+        let is_own = |host: &Host<'_>| {
+            names.contains(host.name)
+                || (host.is_address || host.name.contains(".svc"))
+                    && host.name.split('.').take(2).any(|label| names.contains(label))
+        };
+        misconfig::hosts(value).filter(is_own).min_by_key(|host| !host.is_address)
+    }
+
+    /// Its variables, its flags and the settings of its mounted files, according to the `revealed` settings of its plan.
+    pub(crate) fn settings(&self, revealed: &BTreeMap<String, String>) -> Vec<misconfig::Setting> {
+        misconfig::settings(|key| revealed.get(&self.key(key)).map_or("", String::as_str))
     }
 }
 

@@ -8,6 +8,7 @@ use super::{SECOND_NS, setting, stores};
 use invariants::outage::Window;
 use invariants::tolerances::CALM_NS;
 use programs::cluster::Script;
+use scenarios::planner::rolling;
 use sim::fault::{Fault, Inject};
 use sim::plan::{Plan, Step};
 use std::time::Duration;
@@ -50,6 +51,18 @@ fn stopped_ns(question: &Question, roles: &[roles::Role]) -> u64 {
     ends.max().unwrap_or(0)
 }
 
+/// The steps in which an operator replaces the batches of `question`, within `span_ns`.
+fn replacements(plan: &Plan, question: &Question, span_ns: [u64; 2]) -> Vec<Fault> {
+    let steps = Vec::from_iter(question.batches.iter().map(|nodes| rolling::Step::Forward(nodes[0].clone())));
+    let mut faults = rolling::faults(plan, &steps, span_ns);
+    for (fault, nodes) in faults.iter_mut().zip(&question.batches) {
+        if let Inject::GracefulStop(stop) = &mut fault.inject {
+            stop.nodes.clone_from(nodes);
+        }
+    }
+    faults
+}
+
 /// The run that asks `questions`, of a system that is ready after `ready_ns`. After each, users get at least `wait_ns` to recover.
 pub(crate) fn plan(base: &Plan, questions: &[&Question], ready_ns: u64, wait_ns: u64) -> (Plan, Vec<Slot>) {
     let mut plan = base.clone();
@@ -83,6 +96,7 @@ pub(crate) fn plan(base: &Plan, questions: &[&Question], ready_ns: u64, wait_ns:
                 inject: harm.inject.clone(),
             });
         }
+        plan.faults.extend(replacements(base, question, [at_ns, to_ns]));
         for (name, value) in &question.settings {
             let text = match value {
                 Setting::Text(text) => text.clone(),

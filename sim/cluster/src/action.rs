@@ -18,7 +18,9 @@ pub enum Action {
     RollBack(String),
     /// Gives a ConfigMap wrong values, or a Secret new ones.
     Change(String),
-    /// Takes that back.
+    /// Gives containers their `bad-setting`: by a change of this ConfigMap or Secret, or by a rollout of this workload.
+    BadSetting(String),
+    /// Takes the change of a ConfigMap or Secret back.
     Restore(String),
     /// Gives this database's password a new value in all Secrets. The database itself needs a command.
     Rotate(String),
@@ -38,6 +40,7 @@ impl Action {
             Self::BadImage(subject) => ("bad-image", subject),
             Self::RollBack(subject) => ("roll-back", subject),
             Self::Change(subject) => ("change", subject),
+            Self::BadSetting(subject) => ("bad-setting", subject),
             Self::Restore(subject) => ("restore", subject),
             Self::Rotate(subject) => ("rotate", subject),
             Self::Drain(subject) => ("drain", subject),
@@ -60,6 +63,7 @@ impl FromStr for Script {
                 Action::BadImage,
                 Action::RollBack,
                 Action::Change,
+                Action::BadSetting,
                 Action::Restore,
                 Action::Rotate,
                 Action::Drain,
@@ -72,7 +76,7 @@ impl FromStr for Script {
         };
         let wrong = |part: &str| {
             format!(
-                "`{}` isn't a time, one of `roll-out`, `bad-image`, `roll-back`, `change`, `restore`, `rotate` and `drain`, and a name",
+                "`{}` isn't a time, one of `roll-out`, `bad-image`, `roll-back`, `change`, `bad-setting`, `restore`, `rotate` and `drain`, and a name",
                 part.trim()
             )
         };

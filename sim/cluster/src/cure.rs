@@ -25,6 +25,8 @@ pub enum Cure {
     PreStop(String),
     /// Adds a readiness probe of its port.
     Readiness(String),
+    /// Lets its readiness probe request this path, as users do.
+    UsersProbe(String, String),
     /// Lets its liveness and readiness probes ask only its port.
     ShallowProbes(String),
     /// Adds a startup probe, so that the liveness probe waits.
@@ -58,6 +60,7 @@ impl Cure {
             Self::SecondReplica(_) => format!("a second replica of {subject}"),
             Self::PreStop(_) => format!("a preStop sleep for {subject}"),
             Self::Readiness(_) => format!("a readiness probe for {subject}"),
+            Self::UsersProbe(_, path) => format!("a readiness probe of `GET {path}` for {subject}"),
             Self::ShallowProbes(_) => format!("probes that ask only {subject} itself"),
             Self::Startup(_) => format!("a startup probe for {subject}"),
             Self::Budget(_) => format!("a budget of one unavailable pod for {subject}"),
@@ -75,6 +78,7 @@ impl Cure {
         | Self::SecondReplica(subject)
         | Self::PreStop(subject)
         | Self::Readiness(subject)
+        | Self::UsersProbe(subject, _)
         | Self::ShallowProbes(subject)
         | Self::Startup(subject)
         | Self::Budget(subject)
@@ -196,6 +200,14 @@ impl Cure {
                 let port = port?;
                 container.readiness = Some(Probe { period_seconds: 2, ..Probe::new(Check::Tcp(port)) });
                 Some(json!({"readinessProbe": {"tcpSocket": {"port": port}, "periodSeconds": 2}}))
+            }
+            Self::UsersProbe(_, path) => {
+                let (port, old) = (port?, container.readiness.as_ref());
+                let check = Check::Http { port, path: path.clone(), headers: Vec::new() };
+                old.is_none_or(|old| old.check != check).then_some(())?;
+                container.readiness = Some(Probe { period_seconds: 2, ..Probe::new(check) });
+                let get = json!({"path": path, "port": port});
+                Some(json!({"readinessProbe": {"$patch": "replace", "httpGet": get, "periodSeconds": 2}}))
             }
             Self::Startup(_) if container.startup.is_none() && container.liveness.is_some() => {
                 let port = port?;

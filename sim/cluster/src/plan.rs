@@ -63,6 +63,7 @@ impl Setup {
             key(ACTIONS).unwrap_or_default().parse().map_err(|why| format!("in its `{ACTIONS}`, {why}"))?;
         let exists = |action: &Action| match action {
             Action::Change(id) | Action::Restore(id) => objects.configs.iter().any(|config| config.id == *id),
+            Action::BadSetting(id) if objects.configs.iter().any(|config| config.id == *id) => true,
             Action::Drain(name) if hosts.iter().any(|host| host.name == *name) => true,
             _ => objects.index_of(action.subject()).is_some(),
         };

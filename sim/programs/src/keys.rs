@@ -331,7 +331,17 @@ pub(crate) const PROGRAM: &[Setting] = &[
     text("next", "the command of its next version, which `survive` upgrades to and rolls back"),
     text("next-during", "when a process that starts runs `next`, such as `20s..50s`"),
     text("bad-env", "a bad configuration: variables that replace those of `env`"),
-    text("bad-during", "when a process that starts gets `bad-env`, such as `20s..50s`"),
+    text(
+        crate::misconfig::KEY,
+        "wrong values for its variables, flags or mounted files, as `SETTING=FLAW`, such as `DB_URL=password`",
+    ),
+    text("bad-during", "when a process that starts gets `bad-env` and `bad-setting`, such as `20s..50s`"),
+    Setting {
+        name: crate::misconfig::BATCH,
+        why: "how many of its nodes get a wrong value at a time, before the update waits for their health; 0: all at once",
+        default: "0",
+        kind: SettingKind::Number { least: 0, most: 1_000_000 },
+    },
 ];
 
 const fn duration(name: &'static str, default: &'static str, why: &'static str) -> Setting {

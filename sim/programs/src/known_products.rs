@@ -53,6 +53,7 @@ pub(crate) use security::Security;
 pub use topics::Topic;
 
 use grammar::Comments;
+pub(crate) use grammar::without_comment;
 use sim::description::{self, products as rows};
 use sim::text::quoted;
 

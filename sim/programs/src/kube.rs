@@ -61,12 +61,16 @@ pub(crate) fn begin(deployment: &Arc<Deployment>) {
     }));
 }
 
-/// The process of a node of a slot; otherwise `program` comes back.
-pub(crate) fn boot(program: Program, process: &Process) -> Result<Task, Box<Program>> {
+/// The process of a node of a slot; otherwise `program` comes back. `wrong` returns the program with its role's `bad-setting`.
+pub(crate) fn boot(
+    program: Program,
+    wrong: impl FnOnce() -> Option<Program>,
+    process: &Process,
+) -> Result<Task, Box<Program>> {
     match control::current()
         .filter(|node| state::exists() && state::with(|state| state.cells.contains_key(node)))
     {
-        Some(node) => Ok(Box::pin(container::run(program, process.clone(), node))),
+        Some(node) => Ok(Box::pin(container::run(program, wrong(), process.clone(), node))),
         None => Err(program.into()),
     }
 }

@@ -45,6 +45,9 @@ mod leader;
 #[cfg(not(live))]
 mod lessons;
 #[cfg(not(live))]
+#[doc(hidden)]
+pub mod misconfig;
+#[cfg(not(live))]
 mod operator;
 pub mod packages;
 #[cfg(not(live))]

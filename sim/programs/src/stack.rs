@@ -18,6 +18,7 @@ use crate::effects;
 use crate::facts;
 use crate::harness;
 use crate::keys::PROGRAM;
+use crate::rollout::Misconfigured;
 use crate::starts::{Extent, Preparation, StartCache, Starts};
 use crate::{changes, judging, kube, lessons, rehearsal};
 use program::Keys;
@@ -165,6 +166,9 @@ impl<S: Stack> Stack for Hosting<S> {
                 let reason = format!("`remember-with` names `{name}`, which is no role");
                 return Err(CannotRun { program: node.role.clone(), reason });
             }
+            if let Some(wrong) = Misconfigured::of(deployment, self, &node.role)? {
+                self.keys(&wrong.deployment, node).program(Extent::Whole).transpose()?;
+            }
             for name in changes::of_role(deployment, &node.role) {
                 let changed = changes::apply(deployment, self, &node.role, &name);
                 let changed =
@@ -199,9 +203,13 @@ impl<S: Stack> Stack for Hosting<S> {
     }
 
     fn boot(&self, process: Process) -> Task {
-        let process = changes::current(process, self);
-        let role = &process.node.role;
+        let mut process = changes::current(process, self);
         kube::begin(&process.deployment);
+        let wrong = Misconfigured::of(&process.deployment, self, &process.node.role).ok().flatten();
+        if let Some(wrong) = wrong.as_ref().filter(|wrong| wrong.is_due()) {
+            process.deployment = wrong.deployment.clone();
+        }
+        let role = &process.node.role;
         if kube::is_built_in(&process.deployment, role) {
             return Box::pin(std::future::pending());
         }
@@ -229,7 +237,11 @@ impl<S: Stack> Stack for Hosting<S> {
             None => self.own.boot(process),
             Some(Err(error)) => Box::pin(async move { panic!("{error}") }),
             Some(Ok(program)) => {
-                kube::boot(program, &process).unwrap_or_else(|program| Box::pin(life::run(*program, process)))
+                let keys = wrong.as_ref().map(|wrong| self.keys(&wrong.deployment, &process.node));
+                let misconfigured = || keys?.program(Extent::Whole)?.ok();
+                let life = kube::boot(program, misconfigured, &process)
+                    .unwrap_or_else(|program| Box::pin(life::run(*program, process)));
+                wrong.into_iter().fold(life, |life, wrong| wrong.beside(life))
             }
         };
         if restart.is_none() && file_system.is_none() {
@@ -287,8 +299,11 @@ impl<S: Stack> Stack for Hosting<S> {
         if lessons::has_users(&client.deployment) {
             let deployment = client.deployment.clone();
             let lesson = deployment.prepared::<Preparation>().and_then(|prepared| prepared.lesson.clone());
-            let shell = lessons::shell(deployment.clone());
-            let ready: Task = Box::pin(async move { life::all_ready(&deployment).await });
+            let (shell, first) = (lessons::shell(deployment.clone()), client.clone());
+            let ready: Task = Box::pin(async move {
+                life::all_ready(&deployment).await;
+                crate::turns::attend(&first, || true);
+            });
             return judging::client(client, lesson, ready, shell);
         }
         crate::access::install(&client.deployment);

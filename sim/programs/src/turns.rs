@@ -3,7 +3,7 @@
 //! If they don't get healthy, it records that the rollout is blocked, and takes only those steps of the rollback that undo
 //! something. A step belongs to a rollback if it is called `NAME-back.N`, as in [`crate::changes`].
 
-use crate::{changes, formation, health};
+use crate::{changes, formation, health, readiness};
 use sim::fault::{self, Fault, turns};
 use sim::history::{Fact, NodeIndex};
 use sim::net::TcpStream;
@@ -59,6 +59,8 @@ async fn operate(deployment: Arc<Deployment>) {
     let (mut changed, mut sized) = (BTreeSet::new(), None);
     let mut is_healthy = await_health(&deployment, None).await;
     let mut is_stopped = !is_healthy;
+    // What a wrong value does is watched under the usual load, to the run's end.
+    let is_watched = crate::rollout::starts_ns(&deployment).next().is_some();
     for step in steps.iter().map(Some).chain([None]) {
         let undone = step.filter(|(_, step)| is_of_rollback(step)).map(|(_, step)| step.inject.targets()[0]);
         if step.is_some()
@@ -68,7 +70,7 @@ async fn operate(deployment: Arc<Deployment>) {
         }
         // All servers have one version, so a size that one refuses isn't taken by another.
         let is_even = changed.is_empty() || changed == changing;
-        if is_healthy && is_even && sized.replace(changed.len()) != Some(changed.len()) {
+        if is_healthy && is_even && !is_watched && sized.replace(changed.len()) != Some(changed.len()) {
             clients::send_sizes(&deployment).await;
         }
         sleep(REST).await;
@@ -89,7 +91,7 @@ async fn operate(deployment: Arc<Deployment>) {
     }
     node::record(Fact::Operated {});
     // Other faults keep their times.
-    if steps.len() == plan.faults.len() {
+    if steps.len() == plan.faults.len() && !is_watched {
         clients::end_load();
         control::end_load();
     }
@@ -181,6 +183,12 @@ async fn obstacle(deployment: &Arc<Deployment>, needed: &[(NodeIndex, &NodePlan)
         if !health::has_passed(deployment, role, name) {
             return Some(format!("{name} doesn't pass its health check"));
         }
+    }
+    let is_unready = |(index, node): &&(NodeIndex, &NodePlan)| {
+        readiness::ready_nodes(deployment, &node.role).is_some_and(|ready| !ready.contains(index))
+    };
+    if let Some((_, node)) = needed.iter().find(is_unready) {
+        return Some(format!("{} doesn't pass its readiness probe", node.name));
     }
     match formation::any_obstacle(deployment).await {
         None => clients::lagging(deployment).await,

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 /// Keys that are compared in other ways, or that say how hogwash runs a service and not what it is.
 const OTHER_KEYS: &str = "env texts volumes files image digest aliases shared after ready once health \
-    answers reload next bad-env changes remember remember-with";
+    answers reload next bad-env bad-setting update-batch changes remember remember-with";
 
 #[derive(Default)]
 pub(super) struct Differences {

@@ -15,8 +15,8 @@ const REQUESTS: [&str; 2] = ["traffic", "description"];
 const USERS: [&str; 8] =
     ["traffic", "description", "prepare", "folder", "published", "user", "password", "http-headers"];
 /// The keys of a role that the rehearsal replaces.
-const REPLACED: [&str; 7] =
-    ["after", "remember-with", "changes", "next", "next-during", "bad-env", "bad-during"];
+const REPLACED: [&str; 8] =
+    ["after", "remember-with", "changes", "next", "next-during", "bad-env", "bad-setting", "bad-during"];
 /// The longest wait for a liveness probe.
 const LIVENESS_SECONDS_MAX: u64 = 1800;
 

@@ -39,7 +39,14 @@ pub(super) fn read(name: &str, service: &Value, document: &Value) -> Result<Rule
         tmpfs,
         health_timeout,
         health_within,
+        update_batch: update_batch(&service["deploy"]["update_config"]),
     })
+}
+
+fn update_batch(config: &Value) -> Option<u32> {
+    let batch = text(&config["parallelism"]).and_then(|count| count.parse().ok()).unwrap_or(1);
+    let goes_on = text(&config["failure_action"]).is_some_and(|action| action == "continue");
+    (config.is_mapping() && batch > 0 && !goes_on).then_some(batch)
 }
 
 fn is_set(flag: &Value) -> bool {

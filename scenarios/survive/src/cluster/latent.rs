@@ -10,7 +10,7 @@ use sim::plan::Plan;
 use std::collections::BTreeSet;
 
 /// Seconds until each kubelet has updated its files, and from the restart until an operator takes the change back.
-const SYNCED: u64 = 65;
+pub(crate) const SYNCED: u64 = 65;
 const NOTICED: u64 = 25;
 
 pub(super) fn concerns(plan: &Plan, setup: &Setup, links: &BTreeSet<Link>) -> Vec<Concern> {

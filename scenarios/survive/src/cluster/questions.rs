@@ -131,7 +131,7 @@ fn fullest(cluster: &Cluster, role: &str, topology: Topology) -> (String, usize)
 }
 
 /// The seconds that it takes at most to replace the pods of `workload`, each of which starts within `start` seconds.
-fn rollout_seconds(workload: &Workload, start: u64, is_drain: bool) -> u64 {
+pub(crate) fn rollout_seconds(workload: &Workload, start: u64, is_drain: bool) -> u64 {
     let (grace, pods) = (u64::from(workload.grace_seconds), u64::from(workload.replicas));
     let each = start + u64::from(workload.min_ready_seconds);
     let is_serial = is_drain || workload.kind != cluster::Kind::Deployment;

@@ -5,10 +5,9 @@ use crate::question::{Kind, Question, Setting, Spare};
 use crate::roles::{Restart, Role};
 use crate::stores;
 use programs::known_products::Instance;
+use programs::misconfig::{self, Flaw};
 use sim::description::{Basis, Failover, System};
 use sim::fault::{ClockStep, DiskError, Inject, On, Share, SlowDisk};
-use sim::secrets::Mask;
-use sim::text::quoted;
 
 /// Seconds between the restarts of a rollout.
 const ROLLOUT: u64 = 6;
@@ -171,9 +170,11 @@ fn rollouts(layout: &Layout<'_>, role: &Role) -> Vec<Question> {
         let question = ask(Kind::BadConfig, role, &format!("gets {what} for 10 s"))
             .and(0, GRACE, stop(role.nodes.clone()))
             .and(10, 1, Inject::Restart(role.on()))
-            .set(role.key("bad-env"), Setting::Text(bad))
+            .set(role.key(misconfig::KEY), Setting::Text(bad))
             .set(role.key("bad-during"), Setting::Span(10))
-            .rare_if(role.bad_env.is_empty());
+            .rare_if(
+                role.bad_env.is_empty() && crate::setting(layout.plan, &role.key(misconfig::KEY)).is_empty(),
+            );
         // The rollback also starts processes that have ended, which only a supervisor can do here.
         all.push(match role.restart {
             Restart::Never => {
@@ -185,21 +186,19 @@ fn rollouts(layout: &Layout<'_>, role: &Role) -> Vec<Question> {
     all
 }
 
-/// The role's `bad-env`, or else its variables with a wrong address for a role that it uses; with words for that.
+/// The bad configuration that the role declares, or else a wrong address in its variables for a role that it uses: its words, and
+/// the value of `bad-setting`.
 fn bad_configuration(layout: &Layout<'_>, role: &Role) -> Option<(String, String)> {
-    if !role.bad_env.is_empty() {
-        return Some(("a bad configuration".to_owned(), role.bad_env.clone()));
+    let declared = crate::setting(layout.plan, &role.key(misconfig::KEY));
+    if !role.bad_env.is_empty() || !declared.is_empty() {
+        return Some(("a bad configuration".to_owned(), declared.to_owned()));
     }
-    let (variables, mask) = (programs::words(&role.revealed_env)?, Mask::of(&layout.plan.secrets));
+    let variables = misconfig::settings(|key| if key == "env" { &role.revealed_env } else { "" });
     layout.used_by(role).find_map(|other| {
-        let pairs = variables.iter().filter_map(|word| word.split_once('='));
-        let is_address = |(name, value): &(&str, &str)| {
-            value.contains([':', '=']) || ["HOST", "SERVER", "ADDR"].iter().any(|word| name.contains(word))
+        let wrong = |one: &misconfig::Setting| {
+            Some(one.with(&Flaw::Host(other.host_in(&one.value)?.name.to_owned())))
         };
-        let wrong = pairs.filter(is_address).filter_map(|(name, value)| {
-            Some(format!("{name}={}", quoted(&mask.conceal(&other.misspelt_in(value)?))))
-        });
-        let wrong = wrong.collect::<Vec<_>>().join(" ");
+        let wrong = Vec::from_iter(variables.iter().filter_map(wrong)).join(" ");
         (!wrong.is_empty())
             .then(|| (format!("a configuration with a wrong address of {}", other.name), wrong))
     })

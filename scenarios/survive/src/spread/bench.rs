@@ -59,6 +59,7 @@ pub(super) struct Ran {
     pub(super) course: Course,
     /// From the question's first fault until the question is over.
     pub(super) window: Window,
+    pub(super) seen: Seen,
     /// The confirmed writes or messages that are gone in the end.
     lost: u64,
     seed: u64,
@@ -151,19 +152,14 @@ impl<'a> Bench<'a> {
         let window =
             Window { from_ns: slot.window.from_ns + first_ns, to_ns: slot.window.healed_ns, ..slot.window };
         let lost = if self.is_pipeline() { course.lost_messages(&report) } else { self.lost_writes(&seen) };
-        Ok(Ran { course, window, lost, seed: plan.seed, run: report.stored.map(|stored| stored.name()) })
-    }
-
-    /// Asks `question` of `base`, and measures the replicas of `roles` while it lasts. `event` says what happens.
-    #[expect(dead_code, reason = "for wrong values")]
-    pub(super) fn trial(
-        &self,
-        question: &Question,
-        base: &Plan,
-        roles: &[String],
-        event: String,
-    ) -> Result<Trial> {
-        self.measured(&self.run(question, base)?, roles, event)
+        Ok(Ran {
+            course,
+            window,
+            seen,
+            lost,
+            seed: plan.seed,
+            run: report.stored.map(|stored| stored.name()),
+        })
     }
 
     /// What `ran` has done to the replicas of `roles`, and to their users.

@@ -47,6 +47,8 @@ pub(super) struct Course {
     /// By node, when its processes fell, and when they started.
     falls: BTreeMap<String, Vec<u64>>,
     boots: BTreeMap<String, Vec<u64>>,
+    /// The nodes that have started with a wrong value, and when they first did.
+    pub(super) misconfigured: BTreeMap<String, u64>,
     pub(super) sightings: Vec<Sighting>,
     messages: BTreeMap<u64, Message>,
     /// When the flows of a pipeline were learned, their producers, and else why there are none.
@@ -87,7 +89,19 @@ impl Course {
         let (falls, boots, sightings, messages, learned_ns, producers, unfollowed) = Default::default();
         let (nodes, requests) =
             (plan.nodes.iter().map(|node| node.name.clone()).collect(), Requests::new(plan));
-        Self { nodes, requests, falls, boots, sightings, messages, learned_ns, producers, unfollowed }
+        let misconfigured = BTreeMap::new();
+        Self {
+            nodes,
+            requests,
+            falls,
+            boots,
+            misconfigured,
+            sightings,
+            messages,
+            learned_ns,
+            producers,
+            unfollowed,
+        }
     }
 
     fn note(&mut self, event: &Event) {
@@ -98,6 +112,9 @@ impl Course {
             // Operators stop and restart processes.
             Fact::Exit { cause: Down::Stop | Down::Restart | Down::Crash } => {}
             Fact::Exit { .. } => self.falls.entry(node()).or_default().push(event.at_ns),
+            Fact::Note { text } if text == programs::misconfig::STARTED => {
+                self.misconfigured.entry(node()).or_insert(event.at_ns);
+            }
             Fact::Mark { from, file, kills, .. } => {
                 let peer = from.first().map(|peer| Source::Node(self.nodes[peer.0 as usize].clone()));
                 let source = peer.unwrap_or_else(|| Source::File(file.clone()));

@@ -63,6 +63,11 @@ impl Comments {
     }
 }
 
+/// `line` up to its comment, in a file of any product.
+pub(crate) fn without_comment(line: &str) -> &str {
+    Comments::NGINX.cut(line)
+}
+
 /// The path that `file` means by `path`, which may be relative to its folder.
 pub(super) fn beside(file: &str, path: &str) -> String {
     let folder = std::path::Path::new(file).parent().unwrap_or(std::path::Path::new(""));

@@ -48,7 +48,7 @@ enum Event {
     Unhealthy(String),
 }
 
-pub(super) async fn run(mut program: Program, process: Process, node: NodeIndex) {
+pub(super) async fn run(mut program: Program, wrong: Option<Program>, process: Process, node: NodeIndex) {
     until(node, |cell| (cell.is_wanted && cell.phase(node) == Phase::Waiting).then_some(())).await;
     set_phase(node, Phase::Starting);
     if rehearsal::is_rehearsed(&process.deployment) {
@@ -59,10 +59,16 @@ pub(super) async fn run(mut program: Program, process: Process, node: NodeIndex)
         start.replay(&program).await;
     }
     let (deployment, role) = (&process.deployment, &process.node.role);
+    // A rehearsal pushes files itself.
+    let texts = [&program, wrong.as_ref().unwrap_or(&program)]
+        .map(|one| if rehearsal::is_rehearsed(deployment) { BTreeMap::new() } else { one.texts.clone() });
+    let is_wrong = |state: &mut State| state.changes_of(node).is_some_and(|(_, changes)| changes.is_wrong);
+    if let Some(wrong) = wrong.filter(|_| state::with(is_wrong)) {
+        program = wrong;
+        crate::rollout::note_start();
+    }
     program.computing = crate::costs::computing(deployment, role);
     program.is_init = deployment.program(role, "init") != Some("true");
-    // A rehearsal pushes files itself.
-    let texts = if rehearsal::is_rehearsed(deployment) { BTreeMap::new() } else { program.texts.clone() };
     let Some(launch) = state::with(|state| state.prepare(node, &mut program)) else { return };
     linux::aliases::publish(deployment);
     linux::inside::replace_texts(&program.texts);
@@ -212,11 +218,12 @@ async fn watch(container: &Container, node: NodeIndex, start: Duration) -> Strin
     first(readiness, liveness).await
 }
 
-/// Keeps the mounted files of ConfigMaps and Secrets up to date. `texts` are those of the manifests.
-async fn sync_files(node: NodeIndex, texts: BTreeMap<String, String>) {
+/// Keeps the mounted files of ConfigMaps and Secrets up to date. `texts` are those of the manifests, and the same with
+/// the role's `bad-setting`.
+async fn sync_files(node: NodeIndex, texts: [BTreeMap<String, String>; 2]) {
     time::sleep(node::stream("files").duration(Duration::ZERO..FILE_SYNC)).await;
     while let Some((container, changes)) = state::with(|state| state.changes_of(node)) {
-        linux::inside::replace_texts(&changes.mounted(&container, &texts));
+        linux::inside::replace_texts(&changes.mounted(&container, &texts[usize::from(changes.is_wrong)]));
         time::sleep(FILE_SYNC).await;
     }
 }

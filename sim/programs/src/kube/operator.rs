@@ -26,6 +26,9 @@ pub(super) struct Operator {
     /// The logins whose passwords have been rotated.
     logins: Vec<Login>,
     bad_images: BTreeSet<(usize, u32)>,
+    /// The ConfigMaps and Secrets whose change is their users' `bad-setting`, and the versions whose templates have that.
+    wrong_configs: BTreeSet<String>,
+    wrong_versions: BTreeSet<(usize, u32)>,
     /// The hosts that are left to drain, each with the only workload that is evicted there.
     drains: VecDeque<(usize, Option<usize>)>,
     /// When the first one began, and when it is tried again.
@@ -38,8 +41,15 @@ pub(super) struct Operator {
     open: BTreeSet<usize>,
 }
 
-/// The changed ConfigMaps and Secrets that a pod sees: by id, whether it is a Secret. With the rotated logins, by Secret.
-pub(super) struct Changes(BTreeMap<String, bool>, BTreeMap<String, Vec<Login>>);
+/// What a pod sees of the changes of configurations.
+pub(super) struct Changes {
+    /// The ConfigMaps and Secrets whose values are all changed: by id, whether it is a Secret.
+    configs: BTreeMap<String, bool>,
+    /// The rotated logins, by Secret.
+    logins: BTreeMap<String, Vec<Login>>,
+    /// Whether its containers get their `bad-setting`.
+    pub(super) is_wrong: bool,
+}
 
 impl Operator {
     pub(super) fn new(script: Script) -> Self {
@@ -49,6 +59,8 @@ impl Operator {
             versions: BTreeMap::new(),
             logins: Vec::new(),
             bad_images: BTreeSet::new(),
+            wrong_configs: BTreeSet::new(),
+            wrong_versions: BTreeSet::new(),
             drains: VecDeque::new(),
             drain_begun: None,
             next_eviction: Duration::ZERO,
@@ -69,17 +81,20 @@ impl Operator {
                 .is_some_and(|ids| ids.contains(&config.id))
         });
         let secrets = objects.configs.iter().filter(|config| config.is_secret);
-        Changes(
-            seen.map(|config| (config.id.clone(), config.is_secret)).collect(),
-            secrets.map(|config| (config.id.clone(), self.logins.clone())).collect(),
-        )
+        let (wrong, others): (Vec<_>, Vec<_>) =
+            seen.partition(|config| self.wrong_configs.contains(&config.id));
+        Changes {
+            configs: others.iter().map(|config| (config.id.clone(), config.is_secret)).collect(),
+            logins: secrets.map(|config| (config.id.clone(), self.logins.clone())).collect(),
+            is_wrong: !wrong.is_empty() || self.wrong_versions.contains(&(workload, revision)),
+        }
     }
 }
 
 impl Changes {
     /// The `text` of the variable or file `name` from `config`, with the passwords as they are now.
     fn with_passwords(&self, config: &str, name: &str, text: &str) -> String {
-        rotation::apply(self.1.get(config).map_or(&[], Vec::as_slice), name, text)
+        rotation::apply(self.logins.get(config).map_or(&[], Vec::as_slice), name, text)
     }
 
     /// Changes the variables and files of a `container` that starts.
@@ -99,7 +114,7 @@ impl Changes {
                 .for_each(|(name, text)| *text = self.with_passwords(&used.config, name, text));
         }
         for (used, is_secret) in
-            container.uses.iter().filter_map(|used| Some((used, *self.0.get(&used.config)?)))
+            container.uses.iter().filter_map(|used| Some((used, *self.configs.get(&used.config)?)))
         {
             for name in &used.variables {
                 let Some(old) = program.environment.get(name).cloned() else { continue };
@@ -138,7 +153,8 @@ impl Changes {
     ) -> BTreeMap<String, String> {
         let files = container.uses.iter().flat_map(|used| used.files.iter().map(|path| (path, &used.config)));
         let present = |(path, config): (&String, &String)| {
-            let (text, change) = (&self.with_passwords(config, path, texts.get(path)?), self.0.get(config));
+            let (text, change) =
+                (&self.with_passwords(config, path, texts.get(path)?), self.configs.get(config));
             Some((path.clone(), change.map_or(text.clone(), |is_secret| changed_file(text, *is_secret))))
         };
         files.filter_map(present).collect()
@@ -175,14 +191,23 @@ impl State {
     fn act(&mut self, action: &Action) {
         self.operator.open.extend(self.cluster.objects.index_of(action.subject()));
         match (action, self.cluster.objects.index_of(action.subject())) {
-            (Action::Change(id) | Action::Restore(id), _) => {
+            (Action::BadSetting(_), Some(workload)) => {
+                let version = self.roll_out(workload);
+                self.operator.wrong_versions.insert(version);
+            }
+            (Action::Change(id) | Action::BadSetting(id) | Action::Restore(id), _) => {
                 self.operator.changed.remove(id);
-                self.operator.changed.extend(matches!(action, Action::Change(_)).then(|| id.clone()));
+                self.operator.changed.extend((!matches!(action, Action::Restore(_))).then(|| id.clone()));
+                self.operator
+                    .wrong_configs
+                    .extend(matches!(action, Action::BadSetting(_)).then(|| id.clone()));
                 let objects = &self.cluster.objects;
                 let rolls = objects.configs.iter().any(|config| config.id == *id && config.rolls_users);
                 let users =
                     objects.users_of(id).filter(|_| rolls).filter_map(|user| objects.index_of(&user.role));
-                users.collect::<Vec<_>>().into_iter().for_each(|user| _ = self.roll_out(user));
+                let users = Vec::from_iter(users);
+                self.operator.open.extend(users.iter().filter(|_| matches!(action, Action::BadSetting(_))));
+                users.into_iter().for_each(|user| _ = self.roll_out(user));
             }
             (Action::Rotate(role), _) => self.rotate(role),
             (Action::RollOut(_), Some(workload)) => _ = self.roll_out(workload),

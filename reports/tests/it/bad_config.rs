@@ -1,0 +1,113 @@
+//! `test --faults config` on an API with three replicas and a store: `tests/files/misconfigured`.
+#![expect(clippy::unwrap_used, reason = "a test may panic")]
+
+use serde_json::Value;
+use std::process::Command;
+
+const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files/misconfigured");
+const TEST: &str = "hogwash --message-format json test --faults config --jobs 1";
+const MANIFESTS: &str = r#"rm compose.yaml
+    printf -- '---\napiVersion: v1\nkind: ConfigMap\nmetadata: {name: code}\ndata:\n  app.py: |\n' >>k8s.yaml
+    sed 's/^/    /' app.py >>k8s.yaml"#;
+
+/// The exit code and the output of `script` in a copy of the system.
+fn run(script: &str) -> (Option<i32>, String) {
+    let folder = tempfile::tempdir().unwrap();
+    let start = r#"hogwash() { "$HOGWASH" --store store "$@"; }; cp "$FILES"/* .; exec 2>&1"#;
+    let mut command = Command::new("sh");
+    command.args(["-ec", &format!("{}\n{start}\n{script}", crate::STRICT_SED)]).current_dir(folder.path());
+    command.envs([("HOGWASH", env!("CARGO_BIN_EXE_hogwash")), ("FILES", FILES), ("HOGWASH_ENGINE", "none")]);
+    // The system's Python starts faster than a version manager's.
+    let output =
+        command.env("PATH", format!("/usr/bin:{}", std::env::var("PATH").unwrap())).output().unwrap();
+    (output.status.code(), String::from_utf8(output.stdout).unwrap())
+}
+
+/// The row that `script` prints.
+#[track_caller]
+fn row(script: &str) -> Value {
+    let (code, text) = run(script);
+    let mut lines = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
+    let line = lines.find(|line| line["type"] == "shared-causes").unwrap_or_else(|| panic!("{text}"));
+    assert!(code == Some(0) || line["rows"][0]["standing"] != "measured", "{text}");
+    line["rows"][0].clone()
+}
+
+/// How far `trial` got, and how many replicas fell.
+fn outcome(trial: &Value) -> (&str, usize) {
+    (trial["push"]["reach"].as_str().unwrap(), trial["falls"].as_array().unwrap().len())
+}
+
+#[track_caller]
+fn outcome_of<'a>(row: &'a Value, event: &str) -> (&'a str, usize) {
+    let trial = row["trials"].as_array().unwrap().iter().find(|trial| trial["event"] == event);
+    outcome(trial.unwrap_or_else(|| panic!("no `{event}` in {row:#}")))
+}
+
+#[test]
+fn compose_gives_a_variable_to_all_replicas_and_a_file_only_at_their_next_restart() {
+    needs_programs!();
+    let row = row(&format!("{TEST} compose.yaml"));
+    assert_eq!(outcome_of(&row, "STORE_HOST of api gets a wrong host"), ("all", 3));
+    assert_eq!(outcome_of(&row, "backlog in limits.conf of api gets a value of another type"), ("latent", 3));
+    assert_eq!(
+        outcome_of(&row, "backlog in limits.conf of api gets a number in another unit"),
+        ("harmless", 0)
+    );
+    // The replicas with a wrong host run, so only a check that asks what users ask stops it.
+    let remedies =
+        Vec::from_iter(row["remedies"].as_array().unwrap().iter().map(|one| outcome(&one["then"])));
+    assert_eq!(remedies, [("stopped", 1), ("all", 3)], "{row:#}");
+    assert!(row["remedies"][0]["change"].as_str().unwrap().contains("`GET /`"));
+}
+
+#[test]
+fn an_update_config_stops_what_ends_the_program_and_no_secret_is_stored() {
+    needs_programs!();
+    let script = format!(
+        r#"sed -i 's/replicas: 3/&, update_config: {{ parallelism: 1 }}/; s/STORE_HOST: store/&, BACKLOG: 8, TOKEN: "${{TOKEN}}"/' compose.yaml
+        sed -i 's|, "./limits.conf[^"]*"||' compose.yaml; sed -i 's/^backlog = .*/&; print(os.getenv("TOKEN"))/' app.py
+        echo TOKEN=4f9Kq2ZxW7m1 >.env; {TEST} compose.yaml | tee out; hogwash events latest >>out
+        ! grep -r 4f9Kq2 store out"#
+    );
+    let row = row(&script);
+    assert_eq!(outcome_of(&row, "BACKLOG of api gets a value of another type"), ("stopped", 1));
+    assert_eq!(outcome_of(&row, "STORE_HOST of api gets a wrong host"), ("all", 3));
+    assert_eq!(outcome_of(&row, "TOKEN of api gets a wrong password"), ("harmless", 0));
+}
+
+#[test]
+fn a_file_that_is_read_for_each_request_strikes_at_once() {
+    needs_programs!();
+    let edit = r#"echo 'host = store' >limits.conf; sed -i '/environment/d' compose.yaml
+        sed -i 's|os.environ\["STORE_HOST"\]|open("/etc/api/limits.conf").read().split()[2]|; s/^if os.path.exists.*/if False:/' app.py"#;
+    let row = row(&format!("{edit}\n{TEST} compose.yaml"));
+    assert_eq!(outcome_of(&row, "host in limits.conf of api gets a wrong host"), ("all", 3));
+}
+
+#[test]
+#[ignore = "slow: it rolls out a dozen values"]
+fn a_readiness_probe_stops_only_what_it_sees_and_a_configmap_passes_it_by() {
+    needs_programs!();
+    let row = row(&format!("{MANIFESTS}\n{TEST} k8s.yaml"));
+    assert_eq!(outcome_of(&row, "BACKLOG of api gets a value of another type"), ("stopped", 1));
+    assert_eq!(outcome_of(&row, "BACKLOG of api gets a number in another unit"), ("harmless", 0));
+    assert_eq!(outcome_of(&row, "STORE_HOST of api gets a wrong host"), ("all", 3));
+    assert_eq!(outcome_of(&row, "backlog in limits.conf of api gets a value of another type"), ("latent", 3));
+    assert_eq!(outcome(&row["remedies"][0]["then"]), ("stopped", 1), "{row:#}");
+}
+
+#[test]
+fn a_system_without_settings_has_nothing_to_push() {
+    needs_programs!();
+    let edit = r#"sed -i '/environment/d; s|, "./limits.conf[^"]*"||' compose.yaml
+        sed -i 's|os.environ\["STORE_HOST"\]|"store"|' app.py"#;
+    assert_eq!(row(&format!("{edit}\n{TEST} compose.yaml"))["standing"], "nothing-to-push");
+}
+
+#[test]
+fn a_bad_setting_that_names_no_setting_is_refused() {
+    needs_programs!();
+    let (code, text) = run("hogwash run compose.yaml --set api.bad-setting=STORE=empty");
+    assert!(code != Some(0) && text.contains("it has no setting `STORE`"), "{text}");
+}
