@@ -11,6 +11,8 @@ pub mod compare;
 pub(crate) mod conclusion;
 pub(crate) mod costs;
 pub(crate) mod damage;
+#[cfg(not(hogwash_lean))]
+pub(crate) mod deadly;
 pub(crate) mod exits;
 pub(crate) mod failures;
 pub(crate) mod flake;

@@ -11,6 +11,8 @@ use super::{
 /// Within a topic, they are shown in this order.
 const ALL: &[fn(&Subject<'_>) -> Analysis] = &[
     told::analysis,
+    #[cfg(not(hogwash_lean))]
+    super::deadly::analysis,
     lost::analysis,
     messages::analysis,
     exits::analysis,

@@ -4,14 +4,17 @@
 //! a wrong value and a deadly request assume a flaw, so the result says how far each gets.
 
 mod bench;
+mod carriers;
 mod config;
 mod course;
 mod marks;
 mod pipeline;
 mod poison;
 mod power;
+mod stored;
 
 pub use pipeline::start as start_pipeline;
+pub use stored::of_run;
 
 use crate::start::Start;
 use crate::system::System;

@@ -6,11 +6,14 @@ use sim::text::counted;
 /// The most further runs, or settings, that are named.
 const NAMED_MOST: usize = 4;
 
-/// `web`, or `etcd1 to etcd3`.
+/// `web`, `blue and green`, or `etcd1 to etcd3`.
 pub fn roles(roles: &[String]) -> String {
+    let stem = |role: &String| role.replace(|sign: char| sign.is_ascii_digit(), "");
     match roles {
-        [first, _, .., last] => format!("{first} to {last}"),
-        _ => roles.join(" and "),
+        [first, _, .., last] if roles.iter().all(|role| stem(role) == stem(first)) => {
+            format!("{first} to {last}")
+        }
+        _ => listed(roles.to_vec()),
     }
 }
 
@@ -32,28 +35,25 @@ pub fn fallen(trial: &Trial) -> String {
     }
 }
 
+/// `12 of 240 requests failed`; `None` if none did.
+pub fn failed(Trial { losses, .. }: &Trial) -> Option<String> {
+    let (noun, verb) =
+        if losses.are_messages { ("message", "were still not done") } else { ("request", "failed") };
+    (losses.failed > 0).then(|| format!("{} of {} {verb}", losses.failed, counted(losses.sent, noun)))
+}
+
 /// What other users lost: `4 confirmed writes were lost, and 12 of 240 requests failed`.
 pub fn lost(trial: &Trial) -> String {
     let losses = trial.losses;
-    let (noun, work, verb) = if losses.are_messages {
-        ("message", "message", "had no effect in the end")
-    } else {
-        ("write", "request", "failed")
-    };
-    let gone = format!(
-        "{} {} lost",
-        counted(losses.writes, &format!("confirmed {noun}")),
-        if losses.writes == 1 { "was" } else { "were" }
-    );
-    let failed = format!("{} of {} {verb}", losses.failed, counted(losses.sent, work));
-    match (losses.writes, losses.failed) {
-        (0, 0) if losses.down_seconds >= 1.0 => {
-            format!("nothing was lost, but work waited for {:.0} s", losses.down_seconds)
-        }
-        (0, 0) => format!("nothing was lost, and no {work} failed"),
-        (0, _) => failed,
-        (_, 0) => gone,
-        _ => format!("{gone}, and {failed}"),
+    let noun = if losses.are_messages { "confirmed message" } else { "confirmed write" };
+    let gone =
+        format!("{} {} lost", counted(losses.writes, noun), if losses.writes == 1 { "was" } else { "were" });
+    match (losses.writes, failed(trial)) {
+        (0, None) if losses.down_seconds >= 1.0 => format!("work waited for {:.0} s", losses.down_seconds),
+        (0, None) => "nothing was lost".to_owned(),
+        (0, Some(failed)) => failed,
+        (_, None) => gone,
+        (_, Some(failed)) => format!("{gone}, and {failed}"),
     }
 }
 
@@ -88,8 +88,10 @@ fn carrier(carrier: &Carrier) -> String {
 /// Who carried a deadly request to whom: `proxy-1 passed it on to web-1 and web-2`.
 pub fn carried(trial: &Trial) -> Option<String> {
     let first = trial.falls.iter().filter_map(|fall| Some((carrier(fall.carrier.as_ref()?), "", fall)));
-    let later =
-        trial.falls.iter().filter_map(|fall| Some((carrier(fall.again.as_ref()?), " after a restart", fall)));
+    let later = trial
+        .falls
+        .iter()
+        .filter_map(|fall| Some((carrier(fall.again.as_ref()?), " after each restart", fall)));
     let mut all: Vec<(String, &str, Vec<String>)> = Vec::new();
     for (how, when, fall) in first.chain(later) {
         match all.iter_mut().find(|known| (&known.0, known.1) == (&how, when)) {
@@ -135,7 +137,7 @@ pub fn pushed(row: &Row) -> Vec<String> {
 
 /// A change, and what happens with it.
 pub fn remedy(Remedy { change, then }: &Remedy) -> String {
-    format!("{change}; then {}, {}, and {}", fallen(then), lost(then), back(then))
+    format!("{change}; then {}; {}; {}", fallen(then), lost(then), back(then))
 }
 
 /// The change that helps most, or else what can be said in its place. `None` if nothing needs help.

@@ -1,22 +1,24 @@
 //! Runs one question under the steady load, and measures what it does to one set of replicas.
 
+pub(super) use super::course::ReplicaSet;
 use super::course::{Course, Recorder};
 use crate::cluster::stand_ins;
 use crate::question::Question;
 use crate::roles::{self, Role};
 use crate::seen::{Seen, Watcher, Watching};
 use crate::start::Start;
-use crate::system::{System, unshared};
+use crate::system::{Activity, System, unshared};
 use crate::targets::Targets;
 use crate::timetable;
 use anyhow::Result;
-use catalogue::spread::{Back, Trial};
+use catalogue::spread::Trial;
 use invariants::effects::Damage;
 use invariants::outage::Window;
 use scenarios::campaign::Campaign;
 use scenarios::runner::{self, Options};
 use scenarios::sandbox::Cut;
 use sim::description::{self, Work, Workload};
+use sim::fault::{Deadly, Fault, Inject};
 use sim::history::Observer;
 use sim::plan::Plan;
 use std::sync::{Arc, Mutex};
@@ -31,15 +33,6 @@ pub(super) struct Bench<'a> {
     pub(super) campaign: Campaign,
     /// The roles that serve.
     pub(super) roles: Vec<Role>,
-}
-
-/// Roles whose nodes do the same work.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct ReplicaSet {
-    pub(super) roles: Vec<String>,
-    pub(super) nodes: Vec<String>,
-    /// How many of those run at once.
-    pub(super) replicas: usize,
 }
 
 /// Why a run tells nothing. Other runs may.
@@ -98,7 +91,7 @@ impl<'a> Bench<'a> {
                 .replicas
                 .iter()
                 .any(|set| set.roles.contains(&one.name) && set.roles.contains(&other.name))
-                || one.is_twin_of(other) && one.shares() == other.shares()
+                || self.are_twins(one, other)
         };
         let mut sets: Vec<Vec<&Role>> = Vec::new();
         for role in self.roles.iter().filter(is_real) {
@@ -108,6 +101,22 @@ impl<'a> Bench<'a> {
             }
         }
         sets.iter().map(|set| ReplicaSet::of(set.iter().copied())).collect()
+    }
+
+    /// Whether two roles differ only by their names. Unless those are numbered, others must use them in the same way.
+    fn are_twins(&self, one: &Role, other: &Role) -> bool {
+        let callers = |role: &Role| {
+            let links = self.start.links.iter().filter(|link| link.to == role.name && link.from != role.name);
+            Vec::from_iter(links.map(|link| &link.from))
+        };
+        let [stem, other_stem] =
+            [one, other].map(|role| role.name.trim_end_matches(|sign: char| sign.is_ascii_digit()));
+        let is_used_alike = !callers(one).is_empty() && callers(one) == callers(other);
+        // Two stores have other data, unless they form a cluster.
+        one.is_twin_of(other)
+            && !one.is_store()
+            && one.shares() == other.shares()
+            && (stem == other_stem || is_used_alike)
     }
 
     /// The results of `work` for those `items` that begin in time, in their order. The inner error says why one tells nothing.
@@ -127,13 +136,21 @@ impl<'a> Bench<'a> {
     /// The plan that asks `question` of `base`, and its window.
     pub(super) fn planned(&self, question: &Question, base: &Plan) -> (Plan, timetable::Slot) {
         let (mut plan, slots) = timetable::plan(base, &[question], self.start.ready_ns, 0);
-        plan.variant = Some(question.name.clone());
+        plan.variant = Some(question.id.clone());
+        // A pipeline's run ends with its last fault, so it gets one that does nothing.
+        plan.faults.extend(self.is_pipeline().then(|| {
+            let (nodes, end_ns) =
+                (self.roles.iter().flat_map(|role| role.nodes.clone()).collect(), slots[0].window.healed_ns);
+            let inject = Inject::Deadly(Deadly::on(nodes, "the end of the load").harmless());
+            Fault { name: "end".to_owned(), start_ns: end_ns - 1, end_ns, after: None, shared: None, inject }
+        }));
         (plan, slots[0])
     }
 
     /// Asks `question` of `base` in a run that is stored.
     pub(super) fn run(&self, question: &Question, base: &Plan) -> Result<Ran> {
         let (system, (plan, slot)) = (self.system, self.planned(question, base));
+        Activity::own().set(format!("measuring: {}", question.name));
         let course = Arc::new(Mutex::new(Course::new(&plan)));
         let watching = Arc::new(Mutex::new(Watching::new(&plan, vec![slot], &system.idle, Arc::default())));
         let report = system.limited(&Arc::default(), |limits| {
@@ -165,27 +182,13 @@ impl<'a> Bench<'a> {
     /// What `ran` has done to the replicas of `roles`, and to their users.
     pub(super) fn measured(&self, ran: &Ran, roles: &[String], event: String) -> Result<Trial> {
         let set = ReplicaSet::of(self.roles.iter().filter(|role| roles.contains(&role.name)));
-        let Ran { course, window, .. } = ran;
-        let Some((mut losses, served_ns)) = course.losses(*window) else {
+        if ran.course.losses(ran.window).is_none() {
             return Err(Void("no request or message came during its run".to_owned()).into());
-        };
-        let mut falls = course.falls(&set.nodes, *window);
-        falls.truncate(set.replicas);
-        let down = falls.iter().filter(|fall| course.stays_down(&fall.node, *window)).count();
-        // Requests succeed while their work waits.
-        if down == set.replicas && roles.iter().all(|role| self.start.workers.contains(role)) {
-            (losses.lasting_share, losses.down_seconds) = (1.0, losses.watched_seconds);
         }
-        let up_ns = falls.iter().filter_map(|fall| course.last_boot_ns(&fall.node, *window)).max();
-        let back = match served_ns.max(up_ns) {
-            _ if losses.lasting_share >= 0.5 => Back::No,
-            _ if losses.lasting_share > 0.0 || down > 0 => Back::Partly,
-            Some(at_ns) => Back::Unaided(at_ns.saturating_sub(window.from_ns)),
-            None => Back::NeverDown,
-        };
-        losses.writes = ran.lost;
-        let (roles, replicas, seed, run) = (set.roles, set.replicas, ran.seed, ran.run.clone());
-        Ok(Trial { roles, replicas, event, falls, push: None, losses, back, seed, run })
+        let mut trial =
+            ran.course.trial(&set, ran.window, roles.iter().all(|role| self.start.workers.contains(role)));
+        trial.losses.writes = ran.lost;
+        Ok(Trial { event, seed: ran.seed, run: ran.run.clone(), ..trial })
     }
 
     fn lost_writes(&self, seen: &Seen) -> u64 {
@@ -196,15 +199,5 @@ impl<'a> Bench<'a> {
             broken.filter(|one| matches!(one.damage, Some((Damage::Lost | Damage::HalfDone, _))));
         (of_stores.map(|(_, data)| data.lost).sum::<usize>()
             + of_requests.map(|one| one.count).sum::<usize>()) as u64
-    }
-}
-
-impl ReplicaSet {
-    fn of<'a>(roles: impl Iterator<Item = &'a Role> + Clone) -> Self {
-        Self {
-            roles: roles.clone().map(|role| role.name.clone()).collect(),
-            nodes: roles.clone().flat_map(|role| role.nodes.clone()).collect(),
-            replicas: roles.map(|role| role.replicas).sum(),
-        }
     }
 }

@@ -1,7 +1,8 @@
 //! What one run shows of its processes, of the reads of a mark, and of its users.
 
 use crate::SECOND_NS;
-use catalogue::spread::{Fall, Losses};
+use crate::roles::Role;
+use catalogue::spread::{Back, Fall, Losses, Trial};
 use invariants::Verdict;
 use invariants::outage::{Requests, Window};
 use invariants::tolerances::UNANSWERED_NS;
@@ -18,6 +19,25 @@ const LAST_NS: [u64; 2] = [12 * SECOND_NS, 2 * SECOND_NS];
 const TELLING: u64 = 2;
 /// The steps that show that a consumer is done with a message, the surest first.
 const DONE: [Hop; 4] = [Hop::Committed, Hop::Written, Hop::Acknowledged, Hop::Taken];
+
+/// Roles whose nodes do the same work.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct ReplicaSet {
+    pub(super) roles: Vec<String>,
+    pub(super) nodes: Vec<String>,
+    /// How many of those run at once.
+    pub(super) replicas: usize,
+}
+
+impl ReplicaSet {
+    pub(super) fn of<'a>(roles: impl Iterator<Item = &'a Role> + Clone) -> Self {
+        Self {
+            roles: roles.clone().map(|role| role.name.clone()).collect(),
+            nodes: roles.clone().flat_map(|role| role.nodes.clone()).collect(),
+            replicas: roles.map(|role| role.replicas).sum(),
+        }
+    }
+}
 
 /// A process reads a mark.
 #[derive(Clone, Debug)]
@@ -104,7 +124,7 @@ impl Course {
         }
     }
 
-    fn note(&mut self, event: &Event) {
+    pub(super) fn note(&mut self, event: &Event) {
         self.requests.observe(event);
         let node = || self.nodes.get(event.node.0 as usize).cloned().unwrap_or_default();
         match &event.fact {
@@ -146,6 +166,26 @@ impl Course {
             .flatten()
             .copied()
             .filter(move |at_ns| (window.from_ns..window.to_ns).contains(at_ns))
+    }
+
+    /// What has happened to `set` and to users in `window`. Requests may succeed while the work of a set that `is_worker` waits.
+    pub(super) fn trial(&self, set: &ReplicaSet, window: Window, is_worker: bool) -> Trial {
+        let watched = Losses { watched_seconds: seconds(window.to_ns - window.from_ns), ..Losses::default() };
+        let (mut losses, served_ns) = self.losses(window).unwrap_or((watched, None));
+        let mut falls = self.falls(&set.nodes, window);
+        falls.truncate(set.replicas);
+        let down = falls.iter().filter(|fall| self.stays_down(&fall.node, window)).count();
+        if down == set.replicas && (is_worker || losses.sent == 0) {
+            (losses.lasting_share, losses.down_seconds) = (1.0, losses.watched_seconds);
+        }
+        let up_ns = falls.iter().filter_map(|fall| self.last_boot_ns(&fall.node, window)).max();
+        let back = match served_ns.max(up_ns) {
+            _ if losses.lasting_share >= 0.5 => Back::No,
+            _ if losses.lasting_share > 0.0 || down > 0 => Back::Partly,
+            Some(at_ns) => Back::Unaided(at_ns.saturating_sub(window.from_ns)),
+            None => Back::NeverDown,
+        };
+        Trial { roles: set.roles.clone(), replicas: set.replicas, falls, losses, back, ..Trial::default() }
     }
 
     /// Those of `nodes` whose processes fell in `window`, in that order.

@@ -3,6 +3,8 @@
 //! A run without faults shows all that is sent. A value will do if its sender makes it up, and sends it once. The same seed sends
 //! it again in the next run, so nothing has to be added to the load, whatever its protocol is.
 
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD_NO_PAD;
 use sim::history::NodeIndex;
 use sim::net::tap::{Stream, Written};
 use sim::secrets::Mask;
@@ -65,6 +67,14 @@ fn values(bytes: &[u8]) -> impl Iterator<Item = Range<usize>> {
     widened.filter(|range| MARK_BYTES.contains(&range.len()))
 }
 
+/// The texts that `bytes` has in Base64. A receiver may pass them on as they are.
+fn decoded(bytes: &[u8]) -> impl Iterator<Item = Vec<u8>> {
+    let words = bytes.split(|byte| !(byte.is_ascii_alphanumeric() || b"+/".contains(byte)));
+    let all =
+        words.filter(|word| word.len() >= WHOLE_LEAST).filter_map(|word| STANDARD_NO_PAD.decode(word).ok());
+    all.filter(|text| text.is_ascii())
+}
+
 impl Search {
     pub(super) fn new(span: Range<u64>, mask: Mask) -> Self {
         Self { span, mask, values: BTreeMap::new(), sealed: BTreeSet::new(), behind_tls: BTreeSet::new() }
@@ -81,7 +91,10 @@ impl Search {
         if self.sealed.contains(&stream) {
             return self.behind_tls.extend((at_ns >= self.span.start).then_some(receiver));
         }
-        self.note(&bytes[..bytes.len().min(SCANNED_MOST)], [sender, receiver], is_callers, at_ns);
+        let bytes = &bytes[..bytes.len().min(SCANNED_MOST)];
+        for text in decoded(bytes).chain([bytes.to_vec()]) {
+            self.note(&text, [sender, receiver], is_callers, at_ns);
+        }
     }
 
     fn note(&mut self, bytes: &[u8], [sender, receiver]: [NodeIndex; 2], is_request: bool, at_ns: u64) {

@@ -4,11 +4,11 @@
 //! a run without faults --> marks --a run in which nobody dies--> who reads each --> a run for each set of readers
 //! ```
 
-mod carriers;
 mod remedies;
 mod requests;
 
 use super::bench::{Bench, OUT_OF_TIME, ReplicaSet};
+use super::carriers;
 use super::course::{Sighting, Source};
 use crate::SECOND_NS;
 use crate::question::{Harm, Kind, Question};
@@ -31,6 +31,7 @@ const BETWEEN_MEMBERS: &str =
     "no mark is seen between its members, whose traffic may be encrypted or compressed";
 
 /// One request that is deadly for one set.
+#[derive(Clone, Copy)]
 struct Attempt<'a> {
     request: &'a Request,
     set: &'a ReplicaSet,
@@ -54,18 +55,16 @@ pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
     let mut all = Vec::from_iter(
         seen.flat_map(|(request, seen)| sets.iter().flat_map(|set| attempts(request, set, seen))),
     );
-    // Only replicas can show a spread, and the time may not suffice for all.
-    all.sort_by_key(|attempt| (attempt.set.replicas < 2, attempt.spared));
-    all.retain({
-        let mut singles = Vec::new();
-        move |one| {
-            one.set.replicas > 1
-                || !singles.contains(&(one.set, one.request.writes)) && {
-                    singles.push((one.set, one.request.writes));
-                    true
-                }
-        }
-    });
+    all.sort_by_key(|attempt| attempt.spared);
+    // A single replica shows no spread, so it comes last, with one request. A write may come back to it.
+    let singles = Vec::from_iter(sets.iter().filter_map(|set| {
+        all.iter()
+            .filter(|one| one.set == set && set.replicas < 2)
+            .min_by_key(|one| !one.request.writes)
+            .copied()
+    }));
+    all.retain(|attempt| attempt.set.replicas > 1);
+    all.extend(singles);
     let results = bench.each(&all, |attempt| attempt.trial(bench, bench.plan()))?;
     let mut row = Row::of(SharedCause::Poison, results.iter().flatten().cloned().collect());
     row.untried = all.len() - results.len();
@@ -169,7 +168,7 @@ impl Attempt<'_> {
         let ran =
             bench.run(&until_end(question, after_ns, Deadly::on(set.nodes.clone(), &request.mark)), plan)?;
         let mut trial = bench.measured(&ran, &set.roles, event)?;
-        carriers::name(bench, &mut trial.falls, &ran.course.sightings, set, &request.sender);
+        carriers::name(&mut trial, &ran.course.sightings, &bench.roles, &bench.start.links, &request.sender);
         Ok(trial)
     }
 }

@@ -8,7 +8,6 @@ use crate::system::unshared;
 use crate::{SECOND_NS, setting, stores};
 use anyhow::Result;
 use sim::description::{Work, Workload};
-use sim::fault::{Deadly, Inject};
 use sim::history::NodeIndex;
 use sim::secrets::Mask;
 use sim::world;
@@ -133,11 +132,7 @@ fn added(bench: &Bench<'_>, method: &str) -> Request {
 
 /// What a run without faults sends from the start of a question on, the producers of its flows, and that start.
 fn listen(bench: &Bench<'_>) -> Result<(Search, BTreeSet<String>, u64)> {
-    // A pipeline's run lasts until its last fault.
-    let idle = Inject::Deadly(
-        Deadly::on(bench.roles.iter().flat_map(|role| role.nodes.clone()).collect(), MARK).harmless(),
-    );
-    let question = Question::new(Kind::Poison, &[], String::new()).and(SENT_WITHIN + TRAVELS, 1, idle);
+    let question = Question::new(Kind::Poison, &[], String::new()).lasting(SENT_WITHIN + TRAVELS);
     let (plan, slot) = bench.planned(&question, bench.plan());
     let start_ns = slot.window.from_ns;
     let search = Search::new(start_ns..start_ns + SENT_WITHIN * SECOND_NS, Mask::of(&plan.secrets));
