@@ -7,19 +7,21 @@ mod software;
 
 pub use claim::{COLUMNS, ClaimAnswer, Column, Kept, Link, Open};
 pub use figure::{ClaimVerdict, Figure};
-pub use grounds::{Certainty, Doubt, Grounds, Guess, Need, Uncounted};
-pub use software::{Saving, SoftwareAnswer, SoftwareCause, WithGuesses};
+pub use grounds::{Certainty, Doubt, Grounds, Guess, Idle, Need, Uncounted};
+pub use software::{Saving, SoftwareAnswer, SoftwareCause};
 
 pub(super) use claim::HEADS;
 
 use super::file::{Measure, Production, Run};
 use super::models::Interval;
+use catalogue::spread::{Row, SharedCause};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
 /// A review's answer.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct Answer {
     /// The review.
     pub review: String,
@@ -41,6 +43,8 @@ pub struct Answer {
     pub made: u64,
     /// Runs without an outcome, with the reason.
     pub failed: Vec<String>,
+    /// What power, config and poison do to the system.
+    pub rows: Vec<Row>,
     /// The claims with their verdicts.
     pub claims: Vec<ClaimAnswer>,
     /// For a deployed system: what a request needs, the entrance first.
@@ -53,7 +57,7 @@ pub struct Answer {
     pub down_hours: Figure,
     /// Probability of losing acknowledged requests within the horizon.
     pub loss: Figure,
-    /// Shared causes in software, and what stands beside the figures above.
+    /// Causes in software, and what the figures above rest on.
     pub software: SoftwareAnswer,
     /// The effect of each event.
     pub events: Vec<EventAnswer>,
@@ -95,6 +99,24 @@ impl Answer {
         Some(nodes.share_from((replicas + 1).saturating_sub(needed)) * super::models::HOURS_PER_YEAR)
     }
 
+    /// Marks the events with these `names` as guessed.
+    pub fn mark_guessed(&mut self, names: impl IntoIterator<Item = String>) {
+        let grounds = &mut self.software.grounds;
+        grounds.guessed.extend(names);
+        let causes = self.contributors.iter().filter(|one| one.measure == Measure::Downtime);
+        let all: f64 = causes.clone().map(|one| one.per_year).sum();
+        let guessed = causes.filter(|one| grounds.guessed.contains(&one.name));
+        grounds.guessed_share = (all > 0.0).then(|| guessed.fold(0.0, |sum, one| sum + one.per_year) / all);
+    }
+
+    /// The verdict of `claim` that counts for the exit code. Guessed causes in software alone decide none.
+    pub fn binding_verdict(&self, claim: &ClaimAnswer) -> ClaimVerdict {
+        match claim.correlated.verdict {
+            ClaimVerdict::Met => ClaimVerdict::Met,
+            verdict => self.software.verdicts_without_guesses.get(&claim.name).copied().unwrap_or(verdict),
+        }
+    }
+
     /// Whether it follows from a review file, whose keys the reader can change.
     pub(crate) fn has_file(&self) -> bool {
         self.way.is_empty() && !self.software.grounds.is_cluster
@@ -106,8 +128,12 @@ impl Answer {
             self.claims.iter_mut().flat_map(|one| one.columns_mut().map(|column| &mut column.replay));
         let floors = self.floors.iter_mut().flat_map(|one| &mut one.steps);
         let floors = floors.flat_map(|one| [&mut one.twin_replay, &mut one.replay]);
+        let trials = self.rows.iter_mut().flat_map(|row| {
+            row.trials.iter_mut().chain(row.remedies.iter_mut().map(|remedy| &mut remedy.then))
+        });
         claims
             .chain(floors)
+            .chain(trials.map(|one| &mut one.run))
             .chain(self.events.iter_mut().map(|one| &mut one.replay))
             .chain(self.past_outages.iter_mut().map(|one| &mut one.replay))
             .chain(self.contributors.iter_mut().map(|one| &mut one.replay))
@@ -141,7 +167,7 @@ pub struct DownAtOnce {
     pub role: String,
     /// By formula, for independent failures.
     pub formula: Vec<f64>,
-    /// With shared causes.
+    /// With all causes.
     pub correlated: Vec<f64>,
 }
 
@@ -190,6 +216,7 @@ pub struct Tornado {
 /// The effect of an event.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
 pub struct EventAnswer {
     /// Its name.
     pub name: String,
@@ -197,6 +224,8 @@ pub struct EventAnswer {
     pub places: Vec<String>,
     /// The kind of fault.
     pub mechanism: &'static str,
+    /// The shared cause in whose row it counts.
+    pub cause: Option<SharedCause>,
     /// Frequency per year over all locations (input).
     pub per_year: f64,
     /// The range of that, if given.
@@ -407,7 +436,7 @@ pub struct FloorStep {
     pub formula: Figure,
     /// Simulated with independent failures of the replicas only.
     pub twin: Figure,
-    /// Simulated with shared causes, without overlapping failures.
+    /// Simulated with all causes, without overlapping failures.
     pub correlated: Figure,
     /// Effective redundancy.
     pub effective_replicas: Option<f64>,

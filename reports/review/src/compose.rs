@@ -72,13 +72,31 @@ pub(crate) fn simulated<'a>(seen: &[Seen<'a>]) -> Vec<Seen<'a>> {
 
 /// Losses per year.
 pub fn losses(seen: &[Seen<'_>], confidence: f64) -> Figure {
+    let without_runs = |one: &Seen<'_>| Some(one.stratum.per_year * one.lost(one.stratum.known()?));
+    let known: f64 = seen.iter().filter_map(without_runs).sum();
     let seen = simulated(seen);
     let pools = alike::pools(&seen);
     let tallies: Vec<Tally> =
         pools.iter().map(|pool| pool[0].tally(|outcome| pool[0].lost(outcome))).collect();
     let per_year: Vec<f64> =
         pools.iter().map(|pool| pool.iter().map(|one| one.stratum.per_year).sum()).collect();
-    figure(&pools, &tallies, &per_year, |strata| rare::probability(strata, &tallies, confidence))
+    let of_runs =
+        figure(&pools, &tallies, &per_year, |strata| rare::probability(strata, &tallies, confidence));
+    plus(of_runs, known, pools.is_empty() && known > 0.0, confidence)
+}
+
+/// The figure `of_runs`, with what is `known` without any. That may be all.
+fn plus(of_runs: Figure, known: f64, is_all: bool, confidence: f64) -> Figure {
+    let exactly = |value, high, runs| {
+        let interval = Interval { low: known, high, confidence };
+        Figure::Estimated { value, interval, runs, effective_sample_size: real(runs) }
+    };
+    match of_runs {
+        _ if is_all => exactly(known, known, 0),
+        figure if known <= 0.0 => figure,
+        Figure::Below { below, seen, runs, .. } => exactly(known + seen.unwrap_or(0.0), known + below, runs),
+        figure => figure.map(|value| value + known),
+    }
 }
 
 /// Hours per year: `share` is the part of the event's duration plus `run_hours` that an outcome counts.
@@ -115,16 +133,9 @@ fn hours(
         })
         .collect();
     let tallies: Vec<Tally> = parts.iter().map(|[small, large]| small.and(large)).collect();
-    let exactly = |value, high, runs| {
-        let interval = Interval { low: known, high, confidence };
-        Figure::Estimated { value, interval, runs, effective_sample_size: real(runs) }
-    };
-    match figure(&pools, &tallies, &per_year, |strata| rare::mean_of_two_sorts(strata, &parts, confidence)) {
-        _ if is_all_known => exactly(known, known, 0),
-        figure if known <= 0.0 => figure,
-        Figure::Below { below, seen, runs, .. } => exactly(known + seen.unwrap_or(0.0), known + below, runs),
-        figure => figure.map(|hours| hours + known),
-    }
+    let of_runs =
+        figure(&pools, &tallies, &per_year, |strata| rare::mean_of_two_sorts(strata, &parts, confidence));
+    plus(of_runs, known, is_all_known, confidence)
 }
 
 /// Hours of downtime per year; a run lasts `run_hours`.

@@ -6,8 +6,10 @@ use super::compose::{self, Seen, seconds};
 use super::failing::UNSERVED_MAX;
 use super::file::{Claim, Event, Frequency, Good, Inputs, Lasting, Review, Run};
 use super::models::real;
-use super::software::{Software, Standing};
+use super::rows;
+use super::software::Software;
 use super::strata::{Origin, Stratum};
+use catalogue::spread::Trial;
 use scenarios::case::Case;
 use scenarios::scenario::{Injection, Scenario, Targets};
 use scenarios::target::Target;
@@ -107,7 +109,7 @@ impl Deployed {
             ..claim
         };
         let (plan, mut events) = (self.runs().next().map_or(plan, |(first, _)| first), self.events(inputs));
-        for exposure in software.with(Standing::Headline) {
+        for exposure in software.counted() {
             if events.iter().all(|event| event.name != exposure.frequency.title()) {
                 events.push(event(&exposure.frequency, exposure.lasting()));
             }
@@ -203,6 +205,14 @@ pub fn down_hours(review: &Review, cases: &[Case], runs: &Runs) -> Option<f64> {
         .then(|| compose::a_year(&seen, |one, outcome| one.down_hours(outcome)))
 }
 
+/// The worst of the `runs` of `cases` that are like the run `before`.
+pub fn paired(review: &Review, way: &[Stop], cases: &[Case], runs: &Runs, before: &Trial) -> Option<Trial> {
+    let strata = strata(review, cases);
+    let then = rows::paired(&Seen::all(&strata, runs), &rows::of_way(way), before)?;
+    // No study keeps its plan.
+    Some(Trial { run: None, ..then })
+}
+
 fn target(subject: Option<&str>) -> Targets {
     Targets::On(subject.map_or(Target::Open, |role| Target::Role { role: role.to_owned(), count: None }))
 }
@@ -215,6 +225,7 @@ pub(crate) fn event(frequency: &Frequency, lasting: Lasting) -> Event {
         lasting,
         source: frequency.credit(),
         injection: Injection { kind: frequency.kind, targets, fields: Vec::new(), texts: Vec::new() },
+        cause: frequency.cause(),
         sizes: None,
         is_planned: false,
         stall_ns: None,

@@ -50,6 +50,8 @@ pub mod restarts;
 #[cfg(not(any(live, hogwash_lean)))]
 mod rounds;
 #[cfg(not(any(live, hogwash_lean)))]
+mod rows;
+#[cfg(not(any(live, hogwash_lean)))]
 pub mod servers;
 #[cfg(not(any(live, hogwash_lean)))]
 pub mod software;

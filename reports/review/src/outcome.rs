@@ -7,6 +7,7 @@
 use super::compose::seconds;
 use super::file::{Good, Run};
 use super::{harm, replicas};
+use catalogue::spread::Fall;
 use invariants::delivery::confirmations;
 use invariants::effects::{Damage, Judge};
 use invariants::outage::{Requests, Window};
@@ -58,6 +59,15 @@ pub struct Outcome {
     pub recovered: bool,
     /// Share of requests served in each second.
     pub served: Vec<f64>,
+    /// The users' requests since the faults began, and those of them that failed.
+    #[serde(default)]
+    pub requests: (u64, u64),
+    /// The time from then until the end of the load.
+    #[serde(default)]
+    pub watched_seconds: f64,
+    /// The nodes whose process ended in that time, in that order.
+    #[serde(default)]
+    pub falls: Vec<Fall>,
     /// By role: maximum number of nodes down at once, if every node that is hit fails.
     pub down_at_once: BTreeMap<String, u32>,
     /// By role: seconds with exactly 0, 1, 2, … nodes down, if every node that is hit fails.
@@ -162,6 +172,7 @@ pub struct OutcomeObserver {
     /// By role: the latest leader.
     leaders: BTreeMap<String, usize>,
     exited: Vec<bool>,
+    falls: Vec<Fall>,
     /// By role: nodes that are hit or have ended, and nodes that have ended.
     down: BTreeMap<String, [Down; 2]>,
     submitted: BTreeMap<Id, Request>,
@@ -235,6 +246,7 @@ impl OutcomeObserver {
             held: vec![0; plan.nodes.len()],
             leaders: BTreeMap::new(),
             exited: vec![false; plan.nodes.len()],
+            falls: Vec::new(),
             down,
             submitted: BTreeMap::new(),
             requests: Requests::new(plan),
@@ -286,6 +298,20 @@ impl OutcomeObserver {
     fn is_down(&self, node: usize) -> [bool; 2] {
         let exited = self.exited.get(node).copied().unwrap_or(false);
         [exited || self.held.get(node).is_some_and(|faults| *faults > 0), exited]
+    }
+
+    fn exit(&mut self, node: usize, at_ns: u64) {
+        self.change(node, at_ns, |this| set(&mut this.exited, node, true));
+        let after_ns = at_ns.checked_sub(self.window.0).filter(|_| at_ns < self.plan.duration_ns);
+        let (Some(after_ns), Some(NodePlan { name, .. })) = (after_ns, self.plan.nodes.get(node)) else {
+            return;
+        };
+        match self.falls.iter_mut().find(|fall| fall.node == *name) {
+            Some(fall) => fall.times += 1,
+            None => {
+                self.falls.push(Fall { node: name.clone(), after_ns, times: 1, carrier: None, again: None })
+            }
+        }
     }
 
     fn begin_fault(&mut self, fault: u32, at_ns: u64) {
@@ -363,8 +389,8 @@ impl OutcomeObserver {
         (jobs + gone.iter().filter(|write| self.writes.contains(&write.id)).count()) as u64
     }
 
-    fn end(&mut self) {
-        let (start, end) = self.window;
+    /// For each second, the users' valid requests and the good ones.
+    fn bins(&self) -> Vec<(u32, u32)> {
         let count = usize::try_from(self.plan.duration_ns / SECOND).unwrap_or(0);
         let mut bins = vec![(0_u32, 0_u32); count];
         for (_, request) in
@@ -375,6 +401,11 @@ impl OutcomeObserver {
             *valid += 1;
             *good += u32::from(request.served);
         }
+        bins
+    }
+
+    fn end(&mut self) {
+        let ((start, end), bins) = (self.window, self.bins());
         let share = |valid: u32, good: u32| if valid == 0 { 1.0 } else { f64::from(good) / f64::from(valid) };
         let served: Vec<f64> = bins.iter().map(|(valid, good)| share(*valid, *good)).collect();
         let window = Window { from_ns: start, healed_ns: end, to_ns: self.plan.duration_ns };
@@ -387,6 +418,8 @@ impl OutcomeObserver {
             fault_seconds: seconds(end - start),
             recovery_seconds: seconds(recovery_ns.unwrap_or(window.to_ns.saturating_sub(end))),
             recovered: recovery_ns.is_some(),
+            watched_seconds: seconds(window.to_ns.saturating_sub(start)),
+            falls: std::mem::take(&mut self.falls),
             ..Outcome::default()
         };
         let middle = start + (end - start) / 2;
@@ -402,6 +435,8 @@ impl OutcomeObserver {
             if until <= start {
                 continue;
             }
+            outcome.requests.0 += u64::from(*valid);
+            outcome.requests.1 += u64::from(valid - good);
             let below = f64::from(u8::from(*share < self.run.down_below));
             if from < end {
                 outcome.down_within_seconds += 1.0 - share;
@@ -467,7 +502,7 @@ impl Observer for OutcomeObserver {
             }
             Fact::Receive { id, .. } => self.serve(*id, at_ns, Good::Answered),
             Fact::Finish { id, .. } | Fact::Quarantine { id, .. } => drop(self.done.insert(*id)),
-            Fact::Exit { .. } => self.change(node, at_ns, |this| set(&mut this.exited, node, true)),
+            Fact::Exit { .. } => self.exit(node, at_ns),
             Fact::Boot { .. } => self.change(node, at_ns, |this| set(&mut this.exited, node, false)),
             Fact::FaultStart { fault, .. } => self.begin_fault(*fault, at_ns),
             Fact::FaultEnd { fault } => self.end_fault(*fault, at_ns),

@@ -1,9 +1,9 @@
-//! Writes a review as one HTML file: P^N beside the simulation, verdicts in a sentence each, pictures, causes, mitigations, inputs with their sources,
+//! Writes a review as one HTML file: its first screen, verdicts in a sentence each, pictures, causes, mitigations, inputs with their sources,
 //! what was left out, and in an appendix a check of the formulas.
 
-mod gap;
 mod grounds;
 mod head;
+mod opening;
 mod plots;
 mod software;
 
@@ -29,7 +29,7 @@ pub fn html(answer: &Answer, call: &str) -> String {
 /// The page of a review with an answer for each entrance. `notes` say how its runs differ from the deployed system.
 pub fn stamped(answers: &[Answer], call: &str, stamp: Option<&Stamp>, notes: &[String]) -> String {
     document(answers.first().map_or("", |answer| &answer.review), |body| {
-        head::head(body, answers, stamp);
+        head::head(body, answers, call, stamp);
         match answers {
             [answer] => sections(body, answer, call),
             _ => answers.iter().for_each(|answer| {
@@ -199,7 +199,7 @@ fn verdict(claim: &ClaimAnswer, answer: &Answer, column: &Column) -> Cell {
 fn unbroken(text: &str) -> String {
     let mut joined = String::new();
     for word in text.split(' ') {
-        let is_unit = ["%", "s", "min", "h", "d"].contains(&word.trim_end_matches([')', ',']));
+        let is_unit = ["%", "s", "min", "h", "d"].contains(&word.trim_end_matches([')', ',', '.']));
         if !joined.is_empty() {
             joined.push(if is_unit { '\u{a0}' } else { ' ' });
         }

@@ -79,7 +79,6 @@ fn share() -> Shape {
 }
 
 fn claim() -> Vec<Key> {
-    let word = |words: &[&str]| Shape::Choice(words.iter().map(|word| (*word).to_owned()).collect());
     vec![
         key("name", "name", Shape::Text, "name = \"four nines\"").needed(),
         key(
@@ -132,6 +131,10 @@ fn claim() -> Vec<Key> {
     ]
 }
 
+fn word(words: &[&str]) -> Shape {
+    Shape::Choice(words.iter().map(|word| (*word).to_owned()).collect())
+}
+
 fn number(name: &str, why: &str, example: &str) -> Key {
     key(name, why, Shape::Number(0.0, 1e9), example)
 }
@@ -182,6 +185,13 @@ fn event(scenario: &[Key]) -> Vec<Key> {
             Shape::Map(Box::new(Shape::Whole(1, 1_000_000_000))),
             "events-by-size = { 2 = 5, 12 = 1 }",
         ),
+        key(
+            "cause",
+            "the row in which it counts; it replaces hogwash's guess for that cause",
+            word(&["power", "config", "poison"]),
+            "cause = \"config\"",
+        )
+        .or("from its fault"),
         key(
             "planned",
             "whether it is planned maintenance, of which two windows never overlap",

@@ -2,10 +2,10 @@
 //! the claims and the cures.
 
 use crate::answer::Answer;
-use crate::file::{Claim, Event, Frequency, Good, Inputs, Lasting, Measure, Needed, Review, Run};
+use crate::file::{Claim, Event, Frequency, Good, Inputs, Lasting, Measure, Review, Run};
 use crate::file::{USUAL_LOSS_CLAIM, Unsimulated};
 use crate::models::HOURS_PER_YEAR;
-use crate::software::{Exposure, Software, Standing};
+use crate::software::{Exposure, Software};
 use crate::{compose, replicas};
 use anyhow::{Context, Result, ensure};
 use scenarios::planner;
@@ -92,7 +92,7 @@ impl Servers {
         );
         groups.swap(0, tested);
         let mut assumptions = Vec::from_iter(place(&mut topology, &groups, feeds));
-        let claims = claims(&topology, &groups, inputs)?;
+        let claims = claims(&topology, &system, &groups, inputs)?;
         let (events, unsimulated) = events(&topology, inputs);
         ensure!(!events.is_empty(), "no event can happen: all have the frequency 0");
         let is_guessed =
@@ -156,18 +156,18 @@ impl Servers {
         self.review.combinations = self.review.mitigations.len() <= COMBINED_MOST;
     }
 
+    /// The name of the cluster that has `role`.
+    pub fn cluster_of(&self, role: &str) -> Option<String> {
+        let mut names = self.clusters().into_iter().map(|(name, ..)| name);
+        names.find(|name| replicas::has(&self.review.topology, name, role))
+    }
+
     /// Counts bad releases, bad settings and poison. No cure changes these `exposures`.
     pub fn expose(&mut self, exposures: Vec<Exposure>) -> Software {
-        for one in exposures.iter().filter(|one| one.standing == Standing::Headline) {
+        for one in &exposures {
             self.unsimulated.retain(|left_out| left_out.what != format!("`{}`", one.frequency.key()));
-            if self.review.events.iter().all(|event| event.name != one.frequency.title()) {
-                let mut event = crate::deployed::event(&one.frequency, one.lasting());
-                event.injection.kind = Event::MODELLED;
-                self.review.events.push(event);
-            }
         }
-        let cures = self.review.mitigations.len();
-        Software { cured: vec![exposures.clone(); cures * (cures + 1) / 2], exposures, ..Software::default() }
+        self.review.expose(exposures)
     }
 
     /// A run without any event, which ends when one would begin.
@@ -183,16 +183,12 @@ impl Servers {
 
     /// Adds to the `answer` of its review what that rests on, and what it leaves out.
     pub fn complete(&self, answer: &mut Answer) {
-        let causes = answer.contributors.iter().filter(|one| one.measure == Measure::Downtime);
-        let all: f64 = causes.clone().map(|one| one.per_year).sum();
-        let guessed: f64 =
-            causes.filter(|one| self.guessed.contains(&one.name)).map(|one| one.per_year).sum();
-        let grounds = &mut answer.software.grounds;
-        (grounds.is_cluster, grounds.guessed_share) = (true, (all > 0.0).then(|| guessed / all));
+        answer.mark_guessed(self.guessed.clone());
+        answer.software.grounds.is_cluster = true;
         answer.software.unsimulated.clone_from(&self.unsimulated);
         answer.caveats.clone_from(&self.assumptions);
         answer.caveats.push(
-            "only losses of power are simulated: no partitions, lost or full disks, or overload. Bad releases and settings come from a model; `survive --from` rehearses a real one".to_owned(),
+            "no partitions, lost or full disks, or overload are simulated. Bad releases come from a model; `survive --from` rehearses a real one".to_owned(),
         );
         if self.review.production.is_none() {
             let reason = "the file of `--inputs` has no `[production]` with hours and outages";
@@ -280,7 +276,7 @@ fn feeds_of(topology: &Scenario, group: &Group) -> usize {
 }
 
 /// The team's claims, and a default for each measure that they lack. Clients use the first of `groups`, which needs the others.
-fn claims(topology: &Scenario, groups: &[Group], inputs: &Inputs) -> Result<Vec<Claim>> {
+fn claims(topology: &Scenario, system: &System, groups: &[Group], inputs: &Inputs) -> Result<Vec<Claim>> {
     let names = Vec::from_iter(groups.iter().map(|group| replicas::name(&topology.settings, group)));
     for name in inputs.quorums.keys() {
         ensure!(
@@ -296,14 +292,19 @@ fn claims(topology: &Scenario, groups: &[Group], inputs: &Inputs) -> Result<Vec<
             names[0]
         );
     }
-    let too_many = |name: &String| {
+    let too_many = |(name, group): (&String, &Group)| {
         let count = replicas::count(topology, name);
-        let needed = inputs.quorums.get(name).copied().unwrap_or(Needed::Majority).among(count);
+        let set = system.replicas.iter().find(|set| set.nodes == group.nodes);
+        let may_fail = set.and_then(|set| u32::try_from(set.may_fail.value).ok()).unwrap_or(0);
+        let needed =
+            inputs.quorums.get(name).map_or(count.saturating_sub(may_fail), |rule| rule.among(count));
         ensure!(needed <= count, "`{name}` has {count} replicas, and can't need {needed}");
-        Ok((name.clone(), count + 1 - needed))
+        Ok((name.clone(), (needed > 0).then_some(count + 1 - needed)))
     };
-    let mut chain = names.iter().map(too_many).collect::<Result<BTreeMap<_, _>>>()?;
-    let failures = chain.remove(&names[0]).unwrap_or(1);
+    let mut chain = names.iter().zip(groups).map(too_many).collect::<Result<BTreeMap<_, _>>>()?;
+    let failures = chain.remove(&names[0]).flatten().unwrap_or_else(|| replicas::count(topology, &names[0]));
+    // Requests do without a cache or a coordinator.
+    let chain = BTreeMap::from_iter(chain.into_iter().filter_map(|(name, failures)| Some((name, failures?))));
     let mut all = inputs.claims.clone();
     let usual = Inputs::default().claims_of(&[]).remove(0);
     let of_loss = Claim {
@@ -368,6 +369,7 @@ fn events(topology: &Scenario, inputs: &Inputs) -> (Vec<Event>, Vec<Unsimulated>
                 fields: Vec::new(),
                 texts: Vec::new(),
             },
+            cause: frequency.cause(),
             sizes: None,
             is_planned: false,
             stall_ns: None,

@@ -15,6 +15,7 @@ mod past;
 mod periods;
 mod phases;
 mod production;
+mod rows;
 mod sets;
 mod software;
 
@@ -199,43 +200,44 @@ impl<'a> Study<'a> {
             .into_iter()
             .map(|plan| (scenarios::store::plan_digest(plan), runs.of(plan).is_some()))
             .collect();
-        Ok(self.of_system(
-            &shared,
-            Answer {
-                way: Vec::new(),
-                has_stand_ins: false,
-                caveats: Vec::new(),
-                loss,
-                down_hours,
-                review: review.name.clone(),
-                why: review.why.trim().to_owned(),
-                horizon_hours: review.horizon_hours,
-                confidence: review.confidence,
-                run: review.run,
-                first_seed: review.base,
-                seeds: self.seeds,
-                runs: plans.len() as u64,
-                made: plans.values().filter(|made| **made).count() as u64,
-                failed: self.failed(runs),
-                claims,
-                software: self.software(&all),
-                events: self.events(&shared),
-                dependencies: self.dependencies(),
-                phases: self.phases(&all),
-                past_outages: self.past_outages(runs),
-                contributors: self.contributors(&all),
-                after_trigger: (down > 0.0).then(|| after / down),
-                blast_radius: events::blast_radius(&self.strata, &shared),
-                common_causes: self.common_causes(&shared),
-                floors: self.floor_answers(runs, &mitigations)?,
-                mitigations,
-                minimal_sets: sets::minimal(&self.sets, runs),
-                production: review.production.clone(),
-                curves: self.curves(&shared, &all)?,
-                known_answers: super::known::answers(),
-                not_modelled: self.not_modelled(&shared),
-            },
-        ))
+        let mut answer = Answer {
+            rows: self.rows(&shared, runs),
+            way: Vec::new(),
+            has_stand_ins: false,
+            caveats: Vec::new(),
+            loss,
+            down_hours,
+            review: review.name.clone(),
+            why: review.why.trim().to_owned(),
+            horizon_hours: review.horizon_hours,
+            confidence: review.confidence,
+            run: review.run,
+            first_seed: review.base,
+            seeds: self.seeds,
+            runs: plans.len() as u64,
+            made: plans.values().filter(|made| **made).count() as u64,
+            failed: self.failed(runs),
+            claims,
+            software: self.software(runs),
+            events: self.events(&shared),
+            dependencies: self.dependencies(),
+            phases: self.phases(&all),
+            past_outages: self.past_outages(runs),
+            contributors: self.contributors(&all),
+            after_trigger: (down > 0.0).then(|| after / down),
+            blast_radius: events::blast_radius(&self.strata, &shared),
+            common_causes: self.common_causes(&shared),
+            floors: self.floor_answers(runs, &mitigations)?,
+            mitigations,
+            minimal_sets: sets::minimal(&self.sets, runs),
+            production: review.production.clone(),
+            curves: self.curves(&shared, &all)?,
+            known_answers: super::known::answers(),
+            not_modelled: self.not_modelled(&shared),
+        };
+        self.add_formula(&mut answer)?;
+        answer.mark_guessed(self.guessed());
+        Ok(self.of_system(&shared, answer))
     }
 
     /// All that goes wrong, with shared causes.
@@ -370,7 +372,7 @@ impl<'a> Study<'a> {
         ));
         if !self.floors.is_empty() {
             left_out.push(
-                "under \"more replicas\": with shared causes, independent failures that overlap; without them, failures of other roles"
+                "under \"more replicas\": guessed causes in software; with all causes, independent failures that overlap; with independent failures, those of other roles"
                     .to_owned(),
             );
         }
@@ -415,7 +417,7 @@ fn weighted<'s>(seen: &[Seen<'s>]) -> Vec<(f64, &'s Outcome)> {
 }
 
 /// The file name of a run's plan.
-fn plan_name(plan: &Plan) -> String {
+pub(crate) fn plan_name(plan: &Plan) -> String {
     format!("{}-seed{}.toml", scenarios::store::plan_digest(plan), plan.seed)
 }
 

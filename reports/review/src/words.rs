@@ -4,6 +4,9 @@ mod claims;
 mod figure;
 pub(super) mod grounds;
 mod mitigations;
+pub(super) mod opening;
+pub(super) mod picture;
+pub(super) mod rows;
 mod screen;
 pub(super) mod software;
 mod summary;
@@ -13,12 +16,12 @@ pub use claims::{cell, definition, exact_frequencies, interrupted, notes, senten
 pub use figure::{brief, figure};
 pub use grounds::{needs, some_names};
 pub use mitigations::{best_value, change};
-pub use screen::screen;
+pub use screen::{first_screen, screen};
 
-pub(super) use claims::{is_unproven, number};
+pub(super) use claims::number;
 pub(super) use figure::{TIME, say, say_in_full};
 pub(super) use mitigations::effects;
-pub(super) use summary::{SUMMARY, YEAR, causes_of, difference, production, summary, time_a_year, way};
+pub(super) use summary::{SUMMARY, YEAR, difference, production, summary, time_a_year, way};
 
 use super::answer::{Answer, CommonCause, Contributor, EventAnswer, Floor, FloorStep, HEADS, PastAnswer};
 use super::figures::{Unit, percent, time, two_digits};
@@ -29,8 +32,10 @@ use sim::text::{counted, harmless};
 /// The whole answer, line by line.
 pub fn lines(answer: &Answer) -> Vec<String> {
     let mut lines: Vec<String> = interrupted(answer).into_iter().collect();
-    lines.extend(screen::verdicts(answer, sentence));
+    lines.extend(screen::verdicts(answer));
     lines.extend(beginning(answer));
+    let details = answer.rows.iter().flat_map(|row| screen::rows(row.cause.word(), rows::details(row)));
+    lines.extend(table(&Vec::from_iter(details)));
     let has_columns = answer.production.is_some() || answer.way.is_empty();
     for claim in answer.claims.iter().filter(|claim| claim.name != USUAL_CLAIM || has_columns) {
         lines.push(claim.name.clone());
@@ -97,20 +102,21 @@ fn set_lines(answer: &Answer) -> Vec<String> {
     lines
 }
 
-/// The figure with guessed causes. For a deployed system also P^N beside the simulation, what they are about, and what they lack.
+/// What the figures assume. For a deployed system also P^N beside the simulation, what they are about, and what they lack.
 fn beginning(answer: &Answer) -> Vec<String> {
     let Some(claim) = answer.claims.first() else { return Vec::new() };
-    let guessed = software::with_guesses(claim, answer).map(|cell| vec![software::GUESSED.to_owned(), cell]);
     if answer.way.is_empty() {
-        let given = screen::rows("given, but not simulated", software::unsimulated(answer));
-        return table(
-            &[Vec::from_iter(guessed), screen::rows("assumed", answer.caveats.clone()), given].concat(),
-        );
+        let all = [
+            screen::rows("it hangs on", grounds::deciding(answer)),
+            screen::rows("assumed", answer.caveats.clone()),
+            screen::rows("given, but not simulated", software::unsimulated(answer)),
+        ];
+        return table(&all.concat());
     }
     let mut rows = Vec::from_iter(
         SUMMARY.into_iter().zip(summary(claim, answer)).map(|(head, cell)| vec![head.to_owned(), cell]),
     );
-    rows.splice(2..2, guessed);
+    rows.extend(screen::rows(HEADS.production, production(claim, answer)));
     rows.extend(screen::rows("downtime", grounds::downtime(answer)));
     rows.extend(screen::rows(grounds::UNCOUNTED, grounds::uncounted(answer)));
     rows.extend(screen::rows("advice", grounds::advice(answer)));

@@ -9,7 +9,9 @@ mod exposures;
 mod fleet;
 mod gaps;
 mod needs;
+mod pipeline;
 mod records;
+mod rows;
 mod servers;
 pub(super) mod shards;
 mod stated;
@@ -19,18 +21,21 @@ mod variants;
 mod worth;
 
 use super::outputs;
+use super::survive::{SurviveArgs, say};
 use crate::batch::progress::Progress;
-use crate::cli::ReviewArgs;
+use crate::cli::{CampaignArgs, ReviewArgs};
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::program::Program;
 use anyhow::{Context, Result, ensure};
+use catalogue::spread::SharedCause;
+use import::StandIns;
 use review::answer::{Answer, ClaimVerdict};
 use review::batch::{Batch, Runs, Watcher};
 use review::failing::Failing;
-use review::file::{Inputs, Review, Run, states};
+use review::file::{Inputs, Measure, Review, Run, states};
 use review::page::Stamp;
-use review::software::Software;
+use review::software::{Exposure, Software};
 use review::study::Study;
 use review::{library, page, stalls, words};
 use scenarios::campaign::Campaign;
@@ -44,6 +49,7 @@ use std::path::{Path, PathBuf};
 const FOLDER: &str = "reviews";
 /// The file in the folder of reviews that keeps their runs.
 const LEDGER: &str = ".runs.jsonl";
+const MISSED_BY_GUESS: &str = "note: without the guessed rates of bad changes and poison, the runs don't show that the claim is missed, so it doesn't change the exit code";
 
 /// What the runs of a review have shown.
 #[derive(Default)]
@@ -65,7 +71,9 @@ struct Reviewed {
 
 pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> {
     let entry = crate::entry::Entry::find(program, &arguments.file, &arguments.compose)?;
-    let reviewed = if servers::is_cluster(program, &entry)? {
+    let reviewed = if pipeline::is_pipeline(program, &entry) {
+        pipeline::review(program, arguments, entry)?
+    } else if servers::is_cluster(program, &entry)? {
         servers::review(program, arguments, entry)?
     } else if entry.is_deployed() {
         system::review(program, arguments, entry)?
@@ -84,6 +92,9 @@ pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> 
     let report = reviewed.report(&flags.known, &arguments.file, &stamp.command, &screen);
     let unwritten = outputs::write(program, flags, report);
     show(program, &reviewed, &stamp, &page)?;
+    if answers.iter().any(claims::is_missed_by_guess) {
+        say(program, MISSED_BY_GUESS);
+    }
     if !program.json() {
         for (answer, claim) in reviewed.failing(&flags.known) {
             let command = claims::acceptance(answer, claim).command(flags.baseline.as_deref());
@@ -91,7 +102,7 @@ pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> 
         }
     }
     let is_open =
-        |answer: &Answer| answer.claims.iter().any(|one| one.correlated.verdict == ClaimVerdict::Open);
+        |answer: &Answer| answer.claims.iter().any(|one| answer.binding_verdict(one) == ClaimVerdict::Open);
     let exit = match reviewed.trouble {
         _ if interrupt::has_come() => Exit::Interrupted,
         Some(exit) => exit,
@@ -106,6 +117,18 @@ pub(crate) fn review(program: &Program, arguments: &ReviewArgs) -> Result<Exit> 
 /// The campaign of a review, whose time begins now.
 fn campaign(program: &Program, arguments: &ReviewArgs) -> Result<Campaign> {
     Ok(arguments.campaign.begin(program, interrupt::flag("the same command continues from here")?))
+}
+
+/// The arguments with which a survey reads the system.
+fn as_survey(arguments: &ReviewArgs, inputs: &Inputs) -> SurviveArgs {
+    SurviveArgs {
+        system: arguments.file.display().to_string(),
+        campaign: CampaignArgs::with_jobs(arguments.campaign.jobs),
+        set: inputs.settings.clone(),
+        stand_ins: if inputs.wants_stand_ins { StandIns::Always } else { StandIns::WithoutEntrances },
+        compose: arguments.compose.clone(),
+        ..SurviveArgs::default()
+    }
 }
 
 fn trouble(runs: &Runs) -> Option<Exit> {
@@ -143,24 +166,30 @@ fn of_file(program: &Program, arguments: &ReviewArgs) -> Result<Result<Reviewed,
     let mut review = Review::parse(&source, &origin, stack)?;
     let has_seeds = states(&source, "seeds");
     set_seeds(arguments, &mut review, !has_seeds && !states(&source, "mitigation-seeds"));
-    let exposures = exposures::all(exposures::Exposed {
-        fleet: &fleet::of_file(&review),
-        inputs: &Inputs::default(),
-        surveyed: &surveyed::Surveyed::default(),
-        cases: &[],
-    });
+    let (fleet, inputs, surveyed) =
+        (&fleet::of_file(&review), &Inputs::default(), &surveyed::Surveyed::default());
+    let exposed = exposures::Exposed { fleet, inputs, surveyed, cases: &[], measured: &[] };
+    // The file's own bad changes stand for bad releases too.
+    let is_replaced = |one: &Exposure| {
+        review.events.iter().any(|event| event.cause == one.frequency.cause().or(Some(SharedCause::Config)))
+    };
+    let guesses = Vec::from_iter(exposures::all(exposed).into_iter().filter(|one| !is_replaced(one)));
+    let software = review.expose(guesses);
     let campaign = campaign(program, arguments)?;
     let simulation = Simulation {
         program,
         arguments,
         campaign: &campaign,
-        software: &Software { exposures, ..Software::default() },
+        software: &software,
         ledger: &folder(program).join(LEDGER),
         is_file: true,
         has_seeds,
-        complete: &|answer| match campaign.end() {
-            None => Ok(stalls::add(answer, &review, &program.stack)?),
-            Some(_) => Ok(()),
+        complete: &|answer| {
+            rows::complete(answer, exposed, &[]);
+            match campaign.end() {
+                None => Ok(stalls::add(answer, &review, &program.stack)?),
+                Some(_) => Ok(()),
+            }
         },
     };
     Ok(simulation.of(&review)?.map(|reviewed| Reviewed {
@@ -223,8 +252,8 @@ impl Simulation<'_> {
             return shards::end(program, &arguments.campaign, shard, trouble(&runs)).map(Err);
         }
         let mut answer = study.answer(&runs)?;
-        (self.complete)(&mut answer)?;
         keep_plans(&mut answer, &study, &folder(program))?;
+        (self.complete)(&mut answer)?;
         Ok(Ok(Reviewed {
             answers: vec![answer],
             // Its topology may be in another file.
@@ -311,7 +340,8 @@ fn show(program: &Program, reviewed: &Reviewed, stamp: &Stamp, page: &Path) -> R
     if !program.json() {
         if program.common.verbose > 0 {
             let texts = reviewed.answers.iter().map(|answer| words::lines(answer).join("\n"));
-            println!("{}", Vec::from_iter(texts).join("\n\n"));
+            let first = words::first_screen(&reviewed.answers, &program.call()).join("\n");
+            println!("{first}\n\n{}", Vec::from_iter(texts).join("\n\n"));
         } else {
             println!("{}", words::screen(&reviewed.answers, &program.call()).join("\n"));
         }
@@ -325,7 +355,24 @@ fn show(program: &Program, reviewed: &Reviewed, stamp: &Stamp, page: &Path) -> R
         {
             line.extend(answer);
         }
+        add_released_names(&mut line["software"], answer);
         println!("{line}");
     }
     Ok(())
+}
+
+/// Adds the names under which the JSON of releases has the total with guessed causes, which is now the only one.
+fn add_released_names(software: &mut serde_json::Value, answer: &Answer) {
+    let has_guesses = !answer.software.verdicts_without_guesses.is_empty();
+    let claims = answer.claims.iter().filter(|claim| has_guesses && claim.measure == Measure::Downtime);
+    let verdicts = BTreeMap::from_iter(claims.clone().map(|claim| (&claim.name, claim.correlated.verdict)));
+    let total =
+        json!({"down-hours": answer.down_hours, "verdicts": verdicts, "tornado": answer.curves.tornado});
+    software["with-guesses"] = json!(has_guesses.then_some(total));
+    software["claims-with-guesses"] =
+        json!(BTreeMap::from_iter(claims.map(|claim| (&claim.name, &claim.correlated.figure))));
+    let savings =
+        answer.software.replica.iter().map(|[_, simulated]| simulated).chain(&answer.software.safeguards);
+    software["headline-savings"] =
+        json!(BTreeMap::from_iter(savings.map(|one| (&one.name, one.hours.value().unwrap_or(0.0)))));
 }

@@ -210,7 +210,6 @@ impl Measured {
 }
 
 /// The rows of the system of `arguments`, which is found already. It has none if hogwash sends no load to real programs.
-#[expect(dead_code, reason = "for the review")]
 pub(super) fn measure(
     program: &Program,
     arguments: &SurviveArgs,

@@ -315,14 +315,13 @@ fn a_review_of_manifests_ranks_cures_on_its_page() {
     );
     // The one pod's host is lost 0.556 times a year, and the pod is replaced after 340 to 360 s.
     assert!((3.1..3.5).contains(&minutes(answer, "a host is lost")), "{answer}");
-    let promised_hours = answer["claims"][0]["formula"]["figure"]["value"].as_f64().unwrap() * 8_766.0;
-    assert!((promised_hours - 0.556).abs() < 0.001, "{answer}");
+    assert_eq!(answer["claims"][0]["formula"]["figure"]["reason"], "one replica has no P^N");
 
     let page = std::fs::read_to_string(folder.path().join(answer["page"].as_str().unwrap())).unwrap();
     let parts = [
+        "web has one replica, so there is no P^N",
         "requests to web: 99.9",
         "no store is on the way",
-        "P^N counts only replicas",
         "assumed perfect",
         "events with the frequency 0: zone-lost",
         &format!("by hogwash {}", env!("CARGO_PKG_VERSION")),

@@ -103,6 +103,7 @@ mod review_claims;
 mod review_clusters;
 mod review_faults;
 mod review_grounds;
+mod review_rows;
 mod review_runs;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod review_software;

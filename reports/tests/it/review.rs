@@ -171,11 +171,11 @@ fn the_page_is_one_file_that_shows_claims_causes_pictures_inputs_and_what_is_lef
         .filter(|node| node.has_tag_name("h2"))
         .filter_map(|node| node.text())
         .collect();
-    assert_eq!(heads[0], "Verdicts");
+    assert_eq!(heads[..2], ["Details", "Verdicts"]);
     let title = document.descendants().find(|node| node.has_tag_name("h1")).unwrap();
     let picture = title.next_sibling_element().unwrap();
     let bars = Vec::from_iter(picture.descendants().filter_map(|node| node.attribute("class")));
-    assert_eq!(picture.attribute("id"), Some("gap"));
+    assert_eq!(picture.attribute("id"), Some("opening"));
     assert!(["by-formula", "simulated", "cause"].iter().all(|bar| bars.contains(bar)), "{bars:?}");
     assert!(heads.contains(&"Causes") && heads.contains(&"Not in these figures"), "{heads:?}");
     assert_eq!(document.descendants().filter(|node| node.has_tag_name("svg")).count(), 5);
@@ -183,7 +183,10 @@ fn the_page_is_one_file_that_shows_claims_causes_pictures_inputs_and_what_is_lef
         page.contains("made up for the test") && page.contains("at most 39 % (none in 6 runs)"),
         "{page}"
     );
-    let hostile = Answer { why: "<script>alert(1)</script>".to_owned(), ..answer.clone() };
+    let mut hostile = answer.clone();
+    for text in [&mut hostile.why, &mut hostile.review, &mut hostile.rows[0].trials[0].event] {
+        "<script>alert(1)</script>".clone_into(text);
+    }
     assert!(!page::html(&hostile, "hogwash").contains("<script"));
 }
 
@@ -460,10 +463,9 @@ fn the_review_is_told_in_json_and_its_worst_run_can_be_replayed() {
     let line: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!((&line["v"], &line["type"]), (&1.into(), &"review-finished".into()));
     assert_eq!(line["claims"][0]["correlated"]["verdict"], "missed");
-    // Bad releases, wrong settings and poison stand beside the file's own figure.
-    let hours = |figures: &serde_json::Value| figures["down-hours"]["value"].as_f64().unwrap();
+    // Bad releases, wrong settings and poison add to the half hour of the file's own events.
     assert_eq!(line["software"]["causes"].as_array().unwrap().len(), 3);
-    assert!(hours(&line["software"]["with-guesses"]) > hours(&line) + 0.4, "{line}");
+    assert!(line["down-hours"]["value"].as_f64().unwrap() > 0.5 + 0.4, "{line}");
     let plan = line["events"][0]["replay"].as_str().unwrap().to_owned();
     let again = hogwash(store.path(), &["review", file.to_str().unwrap(), "--message-format", "json"]);
     assert_eq!(output.stdout, again.stdout, "the same seeds, the same bytes");

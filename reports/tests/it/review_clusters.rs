@@ -45,7 +45,7 @@ fn without_stated_seeds_runs_go_to_the_event_that_keeps_a_claim_open() {
     let (code, errors, answer) = review(&[("ours.toml", &stated.replace("seeds = 2\n", ""))], "");
     assert_eq!(code, Some(1), "{errors}");
     assert_eq!(runs(&answer), [8, 3 * 2]);
-    near(&answer["down-hours"]["value"], 0.5);
+    near(&answer["contributors"][0]["per-year"], 0.5);
 }
 
 #[test]
@@ -90,13 +90,21 @@ fn etcd_on_one_feed_is_down_with_it_and_loses_writes_only_without_syncs() {
     assert_eq!(code, Some(0), "{errors}");
     // Each member is down for 0.556 h and 0.6 h a year, and two of three must be.
     near(&answer["claims"][0]["formula"]["figure"]["value"], 3.0 * (1.156_f64 / 8_766.0).powi(2));
-    near(&answer["down-hours"]["value"], 0.6);
+    near(&answer["contributors"][0]["per-year"], 0.6);
+    // The feed takes all three.
+    let rows = answer["rows"].as_array().unwrap();
+    assert!(
+        rows.iter().all(|row| row["standing"] == "measured" && row["trials"][0]["replicas"] == 3),
+        "{rows:?}"
+    );
+    let fallen = |trial: &Value| trial["falls"].as_array().unwrap().len();
+    assert_eq!([&rows[0]["trials"][0], &rows[0]["remedies"][0]["then"]].map(fallen), [3, 1]);
     assert_eq!(answer["mitigations"][0]["names"][0], "3 separate feeds");
     near(&answer["mitigations"][0]["down-hours"]["value"], -0.6);
     assert_eq!(answer["loss"]["kind"], "below");
     let causes = answer["software"]["causes"].as_array().unwrap();
     for kind in ["bad-store-release", "bad-setting"] {
-        assert!(causes.iter().any(|one| one["kind"] == kind && one["in-headline"] == false), "{causes:?}");
+        assert!(causes.iter().any(|one| one["kind"] == kind && one["in-headline"] == true), "{causes:?}");
     }
     assert!(
         answer["events"]

@@ -5,8 +5,8 @@
 use serde_json::{Value, json};
 use std::process::Command;
 
-const IN_RUNS: &str =
-    "host-lost zone-lost cluster-restart drain rollout store-rollout bad-image bad-store-image";
+const KINDS: &str = "host-lost zone-lost cluster-restart drain rollout store-rollout bad-image bad-store-image \
+    bad-setting bad-configmap poison";
 /// An event that takes no runs.
 const POISON: &str = "[[event]]\nname = 'poison'\nper-year-each = 1\ndown-hours = 1\nsource = 'a test'\n";
 const ZONES: &str = "[[event]]\nname = 'zone-lost'\nper-year-each = 0.1\nsource = 'a test'\n";
@@ -50,10 +50,10 @@ impl Folder {
         std::fs::read_to_string(self.0.path().join(path.as_str().unwrap())).unwrap()
     }
 
-    /// Both outputs of a review that ends with this `code`. Only the events in `inputs` take runs.
+    /// Both outputs of a review that ends with this `code`. Only the events in `inputs` happen.
     #[track_caller]
     fn review(&self, inputs: &str, flags: &str, code: i32) -> [String; 2] {
-        let never = IN_RUNS.split(' ').filter(|kind| !inputs.contains(&format!("name = '{kind}'")));
+        let never = KINDS.split_whitespace().filter(|kind| !inputs.contains(&format!("name = '{kind}'")));
         let never =
             never.map(|kind| format!("[[event]]\nname = '{kind}'\nper-year-each = 0\nsource = 'a test'\n"));
         self.write("ours.toml", &format!("{inputs}\n{}", String::from_iter(never)));
@@ -228,12 +228,11 @@ fn a_guess_that_matters_gets_both_figures_and_no_tick() {
             "but it rests on a guess",
             "Do requests to admin need db? If so: 21 h",
             "If not: 60 min",
-            "a year; the target allows 8.8 h",
+            "is down 60 min a year, which meets the default target of 99.9 %",
             "next: `cp target/hogwash/reviews/k8s.needs.toml needs.toml`",
-            "none of it rests on guessed",
         ],
     );
-    assert!(text.lines().count() <= 24, "{text}");
+    assert!(text.lines().count() <= 24 && !text.contains(" *"), "{text}");
     assert!(!folder.read(&folder.answer("admin", &inputs, "")["page"]).contains("✓\u{a0}met"));
     let answered = folder.answer("admin", &format!("needs.admin = []\n{inputs}"), "");
     has(&folder.read(&answered["page"]), &["✓\u{a0}met"]);

@@ -9,6 +9,8 @@ const MANIFESTS: &str = include_str!("../files/kubernetes/quorum.yaml");
 /// The kinds of event that take runs.
 const IN_RUNS: &str =
     "host-lost zone-lost cluster-restart drain rollout store-rollout bad-image bad-store-image";
+/// Those with a guessed rate that take none.
+const GUESSED: [&str; 3] = ["bad-setting", "bad-configmap", "poison"];
 
 struct Reviewed {
     code: Option<i32>,
@@ -25,11 +27,12 @@ fn claim(minutes_a_year: f64) -> String {
     format!("[[claim]]\nname = 'ours'\nmeasure = 'downtime'\ntarget = {}\n", minutes_a_year / 60.0 / 8_766.0)
 }
 
-/// The review of `manifests` and their `patch` in two zones. Of the kinds that take runs, only those that are `kept` happen.
+/// The review of `manifests` and their `patch` in two zones. Only the events of `inputs` happen, and those that are `kept`.
 fn patched(manifests: &str, patch: Option<&str>, inputs: &str, kept: &[&str]) -> Reviewed {
     let folder = tempfile::tempdir().unwrap();
     let never: String = IN_RUNS
         .split(' ')
+        .chain(GUESSED.into_iter().filter(|kind| !inputs.contains(&format!("name = '{kind}'"))))
         .filter(|kind| !kept.contains(kind))
         .map(|kind| event(kind, "per-year-each = 0"))
         .collect();
@@ -116,34 +119,28 @@ fn the_rates_of_a_team_are_in_the_headline_and_in_the_exit_code() {
 }
 
 #[test]
-fn guesses_take_the_tick_and_change_the_exit_code_only_on_request() {
-    let inputs = claim(1.0) + &event("bad-setting", "per-year-each = 0.01");
-    let beside = review(MANIFESTS, &inputs, &[]);
-    let guessed = 0.5 * 0.6 * 15.0 + 0.2 * 30.0;
-    beside.has("/down-hours/value", 0.01 * 0.6 * 15.0);
-    beside.has("/software/with-guesses/down-hours/value", guessed);
-    beside.shows(&["! met with stand-ins, but only without the guessed causes", "available: missed"]);
-    let counted = review(MANIFESTS, &format!("count-guesses = true\n{inputs}"), &[]);
-    counted.has("/down-hours/value", guessed);
-    assert_eq!([beside.code, counted.code], [Some(0), Some(1)]);
+fn guesses_are_in_the_headline_and_change_the_exit_code_only_on_request() {
+    let inputs = claim(1.0) + &event("bad-setting", "per-year-each = 0.01; down-hours = 0.25");
+    let marked = review(MANIFESTS, &inputs, &GUESSED);
+    let (given, guessed) = (0.01 * 0.6 * 15.0, 0.5 * 0.6 * 15.0 + 0.2 * 30.0);
+    marked.has("/down-hours/value", given + guessed);
+    marked.has("/software/with-guesses/down-hours/value", given + guessed);
+    marked.shows(&["✗ missed with stand-ins:", "is down 11 min a year", "poison", "6 min *", "is guessed"]);
+    assert!(marked.errors.contains("doesn't change the exit code"), "{}", marked.errors);
+    let counted = review(MANIFESTS, &format!("count-guesses = true\n{inputs}"), &GUESSED);
+    counted.has("/down-hours/value", given + guessed);
+    assert_eq!([marked.code, counted.code], [Some(0), Some(1)]);
 }
 
 #[test]
 fn a_safeguard_has_one_figure_in_the_advice_and_in_the_chart() {
-    // The rollback shortens these releases by 10 min each, and guessed causes too.
+    // The rollback shortens these releases by 10 min each.
     let reviewed = review(
         MANIFESTS,
         &event("bad-release", "of = 'web'; per-year-each = 4; flaws = { errors = 1 }"),
         &[],
     );
-    reviewed.shows(&[
-        "saves 40 min a year: ",
-        "rollback",
-        "would save a year",
-        "rollback",
-        "40 min, and ",
-        " of guessed causes",
-    ]);
+    reviewed.shows(&["saves 40 min a year: ", "rollback", "would save a year", "rollback", "40 min<"]);
     assert!(!reviewed.page.contains("a month"), "{}", reviewed.page);
 }
 

@@ -29,7 +29,7 @@ const HAPROXY: &str = "defaults\n  mode http\n  timeout connect 1s\n  timeout cl
     listen web\n  bind :80\n  server a a:8000\n  server b b:8000\n  server c c:8000\nLINE\n";
 
 /// Three replicas behind `proxy`, whose configuration has this `line`.
-fn behind(proxy: &str, line: &str) -> Option<Folder> {
+pub(crate) fn behind(proxy: &str, line: &str) -> Option<Folder> {
     let (text, path) = match proxy {
         "nginx" => (NGINX, "/etc/nginx/conf.d/default.conf"),
         _ => (HAPROXY, "/usr/local/etc/haproxy/haproxy.cfg"),

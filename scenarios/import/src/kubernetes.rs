@@ -8,6 +8,7 @@ mod container;
 mod document;
 mod fit;
 mod gitops;
+mod idle;
 pub(super) mod meaning;
 pub(super) mod members;
 mod network;
@@ -26,6 +27,7 @@ mod values;
 mod workload;
 
 pub(super) use fit::Cluster;
+pub use idle::{IdleSafeguard, Repair};
 pub(super) use sources::{are_manifests, common_folder, has_workloads, rendered_below};
 pub use stories::{STORIES, Story};
 pub use upgrade::Charts;

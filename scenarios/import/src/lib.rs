@@ -39,7 +39,7 @@ mod write;
 
 pub use compose::has_only_own_keys;
 pub use kubernetes::stand_ins::StandIns;
-pub use kubernetes::{Charts, STORIES, Story, as_values};
+pub use kubernetes::{Charts, IdleSafeguard, Repair, STORIES, Story, as_values};
 pub use locate::{Located, has_system, locate};
 pub use peers::{Obstacle, Peers, Seen};
 pub use project_file::{OPEN, PROJECT_FILE, ProjectFile, RECORDING, uploads_of};

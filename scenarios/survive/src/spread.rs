@@ -57,3 +57,9 @@ pub fn measure(
     rows.sort_by_key(|row| row.cause);
     Ok(rows)
 }
+
+/// The roles whose nodes are replicas of each other, as the rows have them.
+pub fn replica_sets(system: &System<'_>, start: &Start) -> Vec<Vec<String>> {
+    let bench = Bench::new(system, start, system.campaign.clone());
+    bench.replica_sets().into_iter().map(|set| set.roles).collect()
+}

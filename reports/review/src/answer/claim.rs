@@ -41,7 +41,7 @@ macro_rules! claim_with_columns {
             $(#[doc = concat!("The column \"", $name, "\".")] pub $column: Column,)+
             /// The parts of the formula, if requests need several roles or a dependency.
             pub chain: Vec<Link>,
-            /// Share of time with that many replicas down: by formula, simulated without shared causes, and with them.
+            /// Share of time with that many replicas down: by formula, simulated with independent failures, and with all causes.
             pub replicas_down: [Figure; 3],
             /// Effective redundancy: how many independent replicas would be as good.
             pub effective_replicas: Option<f64>,
@@ -80,7 +80,7 @@ macro_rules! claim_with_columns {
 claim_with_columns! {
     formula: "independent failures, by formula (P^N)",
     twin: "independent failures, simulated",
-    correlated: "with shared causes, simulated",
+    correlated: "with all causes, simulated",
     production: "shown by production",
 }
 
@@ -144,7 +144,7 @@ pub enum Open {
     },
 }
 
-/// A promise for each period, with shared causes.
+/// A promise for each period, with all causes.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Kept {

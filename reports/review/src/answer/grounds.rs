@@ -1,6 +1,7 @@
 //! What the headline of a deployed system rests on.
 
 use serde::Serialize;
+use std::collections::BTreeSet;
 
 /// What the headline of a deployed system rests on.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -19,11 +20,13 @@ pub struct Grounds {
     pub uncounted: Vec<Uncounted>,
     /// What requests may need, and no figure has.
     pub unrated: Vec<String>,
-    /// The share of the downtime whose rate or duration is hogwash's own.
+    /// The events whose rate or duration is hogwash's own.
+    pub guessed: BTreeSet<String>,
+    /// Their share of the downtime.
     pub guessed_share: Option<f64>,
     /// What a survey has measured, in sentences.
     pub surveyed: Vec<String>,
-    /// Whether it has found poison whose rate the headline lacks.
+    /// Whether it has found poison whose rate the team hasn't given.
     pub has_unrated_poison: bool,
     /// The hours for which a store that has lost its data counts as down, and whether the team has given them.
     pub restore: Option<(f64, bool)>,
@@ -31,6 +34,32 @@ pub struct Grounds {
     pub unpatched_stores: Vec<String>,
     /// Whether it is of a [cluster](crate::servers), whose events and cures are hogwash's own.
     pub is_cluster: bool,
+    /// What requests need that has one replica, and so no P^N.
+    pub single: Vec<String>,
+    /// The hours of downtime a year by formula.
+    pub formula_hours: Option<f64>,
+    /// The safeguards that are declared and do nothing.
+    pub idle: Vec<Idle>,
+}
+
+/// A safeguard that is declared and does nothing.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub struct Idle {
+    /// Its name.
+    pub name: String,
+    /// Why it does nothing, as a predicate.
+    pub why: String,
+    /// The hours of downtime a year that its correction saves, if runs have shown that.
+    pub saved_hours: Option<f64>,
+}
+
+impl Idle {
+    /// The one with this `name`.
+    pub fn new(name: String, why: String, saved_hours: Option<f64>) -> Self {
+        Self { name, why, saved_hours }
+    }
 }
 
 /// A workload off the way of requests.

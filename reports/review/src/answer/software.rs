@@ -1,23 +1,21 @@
-//! What shared causes in software cost, and what helps against them.
+//! What causes in software cost, and what helps against them.
 
-use super::{ClaimVerdict, Figure, Grounds, Tornado};
+use super::{ClaimVerdict, Figure, Grounds};
 use crate::file::Unsimulated;
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-/// Shared causes in software, and what stands beside a review's headline.
+/// Causes in software, and what a review's headline rests on.
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct SoftwareAnswer {
     /// The causes, the costliest first.
     pub causes: Vec<SoftwareCause>,
-    /// The review with the guessed causes too, if there are any.
-    pub with_guesses: Option<WithGuesses>,
-    /// By name, the figures of the claims about downtime with the guessed causes.
-    pub claims_with_guesses: BTreeMap<String, Figure>,
+    /// By name, the verdicts of the claims without the causes whose rates are guesses, if there are such.
+    pub verdicts_without_guesses: BTreeMap<String, ClaimVerdict>,
     /// What the headline rests on.
     pub grounds: Grounds,
-    /// What changes would save of the headline alone, the largest first.
+    /// What changes would save, the largest first.
     pub advice: Vec<Saving>,
     /// The team's inputs that no figure has.
     pub unsimulated: Vec<Unsimulated>,
@@ -27,8 +25,6 @@ pub struct SoftwareAnswer {
     pub replica: Option<[Saving; 2]>,
     /// What each safeguard saves, and all together.
     pub safeguards: Vec<Saving>,
-    /// By the name of a replica's or safeguard's saving, the part of its hours that the headline has.
-    pub headline_savings: BTreeMap<String, f64>,
     /// For stand-ins: the seconds of a slower start, and the hours a year that it adds.
     pub slow_start: Option<(u64, f64)>,
 }
@@ -43,7 +39,7 @@ pub struct SoftwareCause {
     pub kind: &'static str,
     /// Its workloads or ConfigMaps.
     pub places: Vec<String>,
-    /// Whether the headline has it.
+    /// Whether the headline has it, which is always so.
     pub in_headline: bool,
     /// Frequency per year at all places (input).
     pub per_year: f64,
@@ -61,19 +57,7 @@ pub struct SoftwareCause {
     pub by_flaw: BTreeMap<&'static str, f64>,
 }
 
-/// A review with its guessed causes in software.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-#[serde(rename_all = "kebab-case")]
-pub struct WithGuesses {
-    /// Hours of downtime per year.
-    pub down_hours: Figure,
-    /// By name, the verdicts of the claims about downtime.
-    pub verdicts: BTreeMap<String, ClaimVerdict>,
-    /// The sensitivity to each input.
-    pub tornado: Vec<Tornado>,
-}
-
-/// The downtime that a change removes, at the given inputs. Only advice leaves the guessed causes out.
+/// The downtime that a change removes, at the given inputs.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub struct Saving {

@@ -2,6 +2,7 @@
 
 use super::lasting::{self, Lasting};
 use crate::models::real;
+use catalogue::spread::SharedCause;
 use scenarios::diagnostics::Diagnostic;
 use scenarios::scenario::{Injection, Targets, events_injection};
 use scenarios::section::Section;
@@ -21,6 +22,7 @@ const PER_YEAR_MAX: f64 = 1e6;
 
 /// An initiating event: its frequency, duration and fault.
 #[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
 pub struct Event {
     /// Its name, which also names its random streams.
     pub name: String,
@@ -32,6 +34,8 @@ pub struct Event {
     pub source: String,
     /// The fault that it injects.
     pub injection: Injection,
+    /// The shared cause in whose row it counts.
+    pub cause: Option<SharedCause>,
     /// How many components its events took in a log; they hit as many of the review's nodes as follows from that.
     pub sizes: Option<Sizes>,
     /// Whether it is planned maintenance, of which two windows never overlap.
@@ -215,6 +219,7 @@ fn event(section: &Section<'_>, worlds: &[(Option<String>, Vec<NodePlan>)]) -> O
     let is_planned = section.get("planned", value::flag).is_some_and(Spanned::into_inner);
     let stall_ns =
         section.get("stall", value::duration(1_000_000, super::RUN_MAX_NS)).map(Spanned::into_inner);
+    let cause = cause(section).or_else(|| cause_of(injection.as_ref()?));
     // Files of `hogwash evidence` may have these.
     for key in ["confidence", "components-max"] {
         section.raw(key);
@@ -225,10 +230,35 @@ fn event(section: &Section<'_>, worlds: &[(Option<String>, Vec<NodePlan>)]) -> O
         lasting: lasting?,
         source: source?.into_inner(),
         injection: injection?,
+        cause,
         sizes,
         is_planned,
         stall_ns,
     })
+}
+
+fn cause(section: &Section<'_>) -> Option<SharedCause> {
+    let read = |value: &DeValue<'_>| {
+        let word = value::text(value)?;
+        let cause = SharedCause::ALL.into_iter().find(|cause| cause.word() == word);
+        cause.ok_or_else(|| Wrong::expected("`power`, `config` or `poison`"))
+    };
+    section.get("cause", read).map(Spanned::into_inner)
+}
+
+/// The shared cause that a fault plainly is. That one node loses power is none.
+fn cause_of(injection: &Injection) -> Option<SharedCause> {
+    let hits_one = match &injection.targets {
+        Targets::On(Target::Role { count: Some(count), .. } | Target::Any(count)) => count.most == 1,
+        Targets::On(Target::Nodes(nodes)) => nodes.len() == 1,
+        Targets::On(Target::LeaderOf(_) | Target::FollowerOf(_)) => true,
+        _ => false,
+    };
+    match injection.kind {
+        "power-loss" | "mains-loss" if !hits_one => Some(SharedCause::Power),
+        "deadly" => Some(SharedCause::Poison),
+        _ => None,
+    }
 }
 
 /// Parses a table whose keys are numbers of components.

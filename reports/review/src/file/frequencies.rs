@@ -4,6 +4,7 @@ use super::{Inputs, Lasting, Rate, Unsimulated, above_zero};
 use crate::evidence::InitiatingEvent;
 use crate::models::intervals::garwood;
 use crate::models::real;
+use catalogue::spread::SharedCause;
 use scenarios::diagnostics::Diagnostic;
 use scenarios::section::{self, Section};
 use scenarios::value;
@@ -173,6 +174,16 @@ impl Frequency {
         self.is_default
             || self.lasting.is_some()
                 && defaults().iter().any(|one| one.kind == self.kind && one.lasting == self.lasting)
+    }
+
+    /// The shared cause in whose row it counts. A lost host is none, and a bad release is none of the three.
+    pub fn cause(&self) -> Option<SharedCause> {
+        match self.kind {
+            "zone-lost" | "cluster-restart" => Some(SharedCause::Power),
+            "bad-configmap" | "bad-setting" => Some(SharedCause::Config),
+            "poison" => Some(SharedCause::Poison),
+            _ => None,
+        }
     }
 
     /// The name of its event.

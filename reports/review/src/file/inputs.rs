@@ -34,7 +34,7 @@ pub struct Inputs {
     pub quorums: BTreeMap<String, Needed>,
     /// The safeguards that manifests don't show.
     pub safeguards: Safeguards,
-    /// Whether guessed causes in software count for the headline and the exit code.
+    /// Whether the guesses about causes in software and about restores count for the exit code.
     pub counts_guesses: bool,
     /// What was given, and can't be simulated in any system.
     pub unsimulated: Vec<Unsimulated>,

@@ -2,6 +2,7 @@
 
 use super::{Cell, earned, list, plain, table, unbroken};
 use crate::answer::{Answer, ClaimAnswer, HEADS};
+use crate::words::opening::Opening;
 use crate::words::{self, SUMMARY, interrupted, software};
 use render::markup::Markup;
 
@@ -18,7 +19,7 @@ pub struct Stamp {
     pub command: String,
 }
 
-pub(super) fn head(body: &mut Markup, answers: &[Answer], stamp: Option<&Stamp>) {
+pub(super) fn head(body: &mut Markup, answers: &[Answer], call: &str, stamp: Option<&Stamp>) {
     answers
         .iter()
         .filter_map(interrupted)
@@ -27,9 +28,13 @@ pub(super) fn head(body: &mut Markup, answers: &[Answer], stamp: Option<&Stamp>)
     for answer in answers.iter().take(1) {
         body.leaf("h1", &[], format!("{}: reliability review", answer.review));
     }
-    super::gap::draw(body, answers);
+    Opening::of(answers, call).iter().for_each(|opening| super::opening::draw(body, opening));
+    body.leaf("h2", &[("id", &"details")], "Details");
     for answer in answers.iter().take(1).filter(|answer| answer.way.is_empty()) {
         body.leaf("p", &[], &answer.why);
+        if let Some(text) = words::grounds::deciding(answer) {
+            body.element("p", &[], |line| line.prose(&format!("The answer hangs most on {text}.")));
+        }
     }
     for (answer, text) in answers.iter().filter_map(|answer| Some((answer, software::loss(answer)?))) {
         body.element("p", &[("class", &"missed")], |line| {
@@ -39,6 +44,10 @@ pub(super) fn head(body: &mut Markup, answers: &[Answer], stamp: Option<&Stamp>)
     }
     summary(body, answers);
     for answer in answers {
+        let details = answer.rows.iter().flat_map(|row| {
+            words::rows::details(row).into_iter().map(|text| format!("{}: {text}", row.cause.word()))
+        });
+        Some(Vec::from_iter(details)).filter(|all| !all.is_empty()).iter().for_each(|all| list(body, all));
         super::grounds::grounds(body, answer);
         let about = if answers.len() > 1 { format!(" for {}", answer.why) } else { String::new() };
         if !answer.software.unsimulated.is_empty() {
@@ -84,7 +93,6 @@ pub(super) fn head(body: &mut Markup, answers: &[Answer], stamp: Option<&Stamp>)
 
 /// A row for each claim.
 fn summary(body: &mut Markup, answers: &[Answer]) {
-    let has_guesses = answers.iter().any(|answer| answer.software.with_guesses.is_some());
     let has_production = answers.iter().any(|answer| answer.production.is_some());
     let row = |(answer, claim): (&Answer, &ClaimAnswer)| {
         let (word, class) = earned(claim, answer, words::limit(answer));
@@ -95,14 +103,12 @@ fn summary(body: &mut Markup, answers: &[Answer]) {
         };
         let mut figures = words::summary(claim, answer).to_vec();
         figures.splice(2..2, has_production.then(|| words::production(claim, answer).unwrap_or_default()));
-        figures.splice(2..2, has_guesses.then(|| software::with_guesses(claim, answer).unwrap_or_default()));
         let first = [plain(name), Cell { class, ..plain(word.replacen(' ', "\u{a0}", 1)) }];
         first.into_iter().chain(figures.iter().map(|text| plain(unbroken(text)))).collect()
     };
     let rows = answers.iter().flat_map(|answer| answer.claims.iter().map(move |claim| (answer, claim)));
     let mut heads = SUMMARY.to_vec();
     heads.splice(2..2, has_production.then_some(HEADS.production));
-    heads.splice(2..2, has_guesses.then_some(software::GUESSED));
     body.element("div", &[("class", &"summary")], |summary| {
         table(summary, &[&["claim", "verdict"][..], &heads].concat(), rows.map(row))
     });

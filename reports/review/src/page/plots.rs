@@ -3,7 +3,7 @@
 use crate::answer::{Answer, DownAtOnce, Served, Tornado, Year};
 use crate::figures::{Unit, percent, rough, two_digits};
 use crate::file::Measure;
-use crate::words::{TIME, software};
+use crate::words::TIME;
 use render::markup::Markup;
 use std::fmt::Write;
 
@@ -131,7 +131,7 @@ fn down_at_once(body: &mut Markup, one: &DownAtOnce) {
             }
             let x = |place: usize| across(0.14 + 0.72 * part(place, count));
             let lines =
-                [(&one.formula, "sum", "independent (P^N)"), (&one.correlated, "real", "with shared causes")];
+                [(&one.formula, "sum", "independent (P^N)"), (&one.correlated, "real", "with all causes")];
             for (line, (shares, class, name)) in lines.into_iter().enumerate() {
                 let seen = || shares.iter().enumerate().take(count).filter(|(_, share)| **share >= SMALLEST);
                 path(svg, class, &seen().map(|(place, share)| (x(place), y(*share))).collect::<Vec<_>>());
@@ -236,17 +236,15 @@ fn served(body: &mut Markup, curves: &[Served]) {
 fn tornado(body: &mut Markup, answer: &Answer) {
     /// An input that changes the total by less than this share isn't worth a bar.
     const SHARE_MIN: f64 = 0.1;
-    let guessed = answer.software.with_guesses.as_ref().filter(|_| !answer.way.is_empty());
     let start =
-        answer.software.slow_start.zip(software::all_hours(answer)).map(|((seconds, more), hours)| Tornado {
+        answer.software.slow_start.zip(answer.down_hours.value()).map(|((seconds, more), hours)| Tornado {
             event: format!("a start (0 to {seconds} s)"),
             of_duration: true,
             given: true,
             low: hours + more.min(0.0),
             high: hours + more.max(0.0),
         });
-    let bars = guessed.map_or(&answer.curves.tornado, |all| &all.tornado).iter();
-    let bars = bars.filter(|bar| bar.high - bar.low > SHARE_MIN * bar.high);
+    let bars = answer.curves.tornado.iter().filter(|bar| bar.high - bar.low > SHARE_MIN * bar.high);
     let bars = Vec::from_iter(start.iter().chain(bars).take(POINTS_MAX));
     let most = bars.iter().map(|bar| bar.high).fold(0.0, f64::max);
     if most <= 0.0 {

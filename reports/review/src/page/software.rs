@@ -1,4 +1,4 @@
-//! Shared causes in software, and the picture of what a replica and each safeguard save.
+//! Causes in software, and the picture of what a replica and each safeguard save.
 
 use super::{plain, table, unbroken};
 use crate::answer::{Answer, Saving};
@@ -17,7 +17,7 @@ pub(super) fn savings(body: &mut Markup, answer: &Answer) {
             figure.element("span", &[], |row| {
                 let width = format!("width: {:.1}%", 70.0 * hours(one) / most.max(f64::MIN_POSITIVE));
                 row.leaf("i", &[("class", &class), ("style", &width)], "\u{a0}");
-                row.text(unbroken(&software::saved(one, answer)));
+                row.text(unbroken(&software::saved(one)));
             });
         }
     });
@@ -25,11 +25,11 @@ pub(super) fn savings(body: &mut Markup, answer: &Answer) {
 
 pub(super) fn causes(body: &mut Markup, answer: &Answer) {
     if !answer.software.causes.is_empty() {
-        body.leaf("h2", &[("id", &"software")], "Shared causes in software");
+        body.leaf("h2", &[("id", &"software")], "Causes in software");
         body.element("p", &[("class", &"quiet")], |line| {
             line.prose(&format!("{}.", software::method(answer)))
         });
-        let rows = answer.software.causes.iter().map(software::cause);
+        let rows = answer.software.causes.iter().map(|one| software::cause(one, answer));
         table(body, &software::CAUSE, rows.map(|cells| cells.map(|text| plain(unbroken(&text))).into()));
     }
 }

@@ -21,7 +21,18 @@ pub(super) struct Basis<'s> {
 
 impl<'s> Basis<'s> {
     pub(super) fn of(study: &'s Study<'s>, strata: [&'s [Stratum]; 2], runs: &'s Runs) -> Self {
-        let all = strata.map(|strata| Seen::all(strata, runs)).concat();
+        Self::some_of(study, strata, runs, |_| true)
+    }
+
+    /// The same of only the strata that `count`.
+    pub(super) fn some_of(
+        study: &'s Study<'s>,
+        strata: [&'s [Stratum]; 2],
+        runs: &'s Runs,
+        counts: impl Fn(&Stratum) -> bool,
+    ) -> Self {
+        let mut all = strata.map(|strata| Seen::all(strata, runs)).concat();
+        all.retain(|one| counts(one.stratum));
         let (planned, unplanned) = all.iter().cloned().partition(|one| study.strata.is_planned(one.stratum));
         let [all, unplanned, planned] = [all, unplanned, planned].map(|seen| Part {
             study,

@@ -45,7 +45,9 @@ impl<'a> Study<'a> {
         for claim in &mut answer.claims {
             claim.twin = open("replicas fail only with their hosts here");
             (claim.replicas_down[2], claim.effective_replicas) = (none("replicas are replaced"), None);
-            if claim.measure == Measure::Loss {
+            if deployed.way.iter().all(|stop| stop.replicas == 1) {
+                (claim.formula, claim.chain) = (open("one replica has no P^N"), Vec::new());
+            } else if claim.measure == Measure::Loss {
                 (claim.formula, claim.chain) = (open("replicas don't say what is durable"), Vec::new());
             }
         }
@@ -72,7 +74,10 @@ impl<'a> Study<'a> {
                 || saved(one) - parts.map(saved).fold(0.0, f64::max)
                     > SAVED_LEAST * one.down_hours_before.value().unwrap_or(0.0)
             {
-                answer.mitigations.push(MitigationAnswer { patch: Some(cure.patch.clone()), ..one.clone() });
+                answer.mitigations.push(MitigationAnswer {
+                    patch: Some(cure.patch.clone()).filter(|patch| !patch.is_empty()),
+                    ..one.clone()
+                });
             }
         }
         answer.mitigations.sort_by(|one, other| {

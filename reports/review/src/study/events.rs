@@ -31,6 +31,7 @@ impl Study<'_> {
                     name: event.name.clone(),
                     places,
                     mechanism: event.injection.kind,
+                    cause: event.cause,
                     per_year,
                     per_year_interval: [event.rate.per_year_low, event.rate.per_year_high]
                         .map(|end| end.map(|end| end * per_year / event.rate.per_year)),
@@ -103,7 +104,7 @@ impl Study<'_> {
                 };
                 let seen: Vec<Seen<'_>> = shared
                     .iter()
-                    .filter(|one| !self.strata.is_planned(one.stratum))
+                    .filter(|one| !self.strata.is_planned(one.stratum) && one.stratum.known().is_none())
                     .filter(|one| mechanism.is_none() || kind(one) == mechanism)
                     .cloned()
                     .collect();

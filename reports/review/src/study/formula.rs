@@ -1,7 +1,7 @@
 //! A claim by formula: P^N for each role of its chain, if all nodes and dependencies fail independently.
 
 use super::Study;
-use crate::answer::{Figure, Link};
+use crate::answer::{Answer, Figure, Link};
 use crate::file::{Claim, Dependency, Measure, Promise};
 use crate::models::{HOURS_PER_YEAR, Interval};
 use crate::strata::NodeFailures;
@@ -46,6 +46,26 @@ impl Study<'_> {
         let parts = links.iter().filter(|_| links.len() > 1);
         let parts = parts.map(|(name, link)| Link { name: name.clone(), figure: self.computed(link) });
         Ok((self.computed(any), parts.collect()))
+    }
+
+    /// Adds the downtime by formula for the first claim about it, and what has too few replicas for that.
+    pub(super) fn add_formula(&self, answer: &mut Answer) -> Result<(), ScenarioError> {
+        let (claims, topology) = (&self.review.claims, &self.review.topology);
+        let of_downtime = claims.iter().find(|claim| claim.measure == Measure::Downtime);
+        let count = |name: &str| match self.strata.deployed {
+            Some(deployed) => {
+                deployed.way.iter().find(|stop| stop.name() == name).map_or(0, |stop| stop.replicas)
+            }
+            None => crate::replicas::count(topology, name),
+        };
+        let names = of_downtime.or(claims.first()).into_iter().flat_map(Claim::links).map(|(name, _)| name);
+        let grounds = &mut answer.software.grounds;
+        grounds.single = names.filter(|name| count(name) == 1).map(str::to_owned).collect();
+        if let Some(claim) = of_downtime {
+            let (mean, _) = self.formula(&Claim { promise: None, ..claim.clone() }, topology, true)?;
+            grounds.formula_hours = mean.value().map(|share| share * HOURS_PER_YEAR);
+        }
+        Ok(())
     }
 
     /// Share of time with at least the claim's number of replicas down at once.

@@ -1,6 +1,5 @@
 //! Runs a study in [rounds](crate::rounds), and lets its strata share runs and boots.
 
-use super::basis::Basis;
 use super::{Study, mitigations};
 use crate::alike;
 use crate::batch::{Batch, Runs, Watcher};
@@ -87,7 +86,8 @@ impl Study<'_> {
             let mut all = all.into_iter().flatten().zip(planned);
             all.any(|(stratum, all)| std::ptr::eq(stratum, one) && stratum.plans.len() < all.len())
         };
-        let basis = Basis::of(judge, [&self.shared, &self.shared_rest], runs);
+        // No run narrows a guess.
+        let basis = self.without_guesses(judge, runs);
         let of_claim = |claim: &Claim| {
             let (part, measure) = (basis.counted(claim), claim.measure);
             // Harm that is rare is sought where a shared cause takes all the replicas that the claim relies on.

@@ -217,7 +217,7 @@ fn replicas(claim: &ClaimAnswer) -> Vec<String> {
         return lines;
     }
     lines.push(format!(
-        "time a year with {} of {of} {role} nodes down: {} by formula, {} simulated, {} with shared causes",
+        "time a year with {} of {of} {role} nodes down: {} by formula, {} simulated, {} with all causes",
         claim.failures,
         say(formula, YEAR),
         say(twin, YEAR),

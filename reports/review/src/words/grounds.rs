@@ -1,9 +1,8 @@
 //! Formats what a headline rests on, and the advice that follows from it.
 
-use super::{TIME, rough_share, say, table};
-use crate::answer::{Answer, Doubt, EventAnswer, Figure, Guess, Need, Saving, Uncounted};
+use super::{TIME, rough_share, table};
+use crate::answer::{Answer, Doubt, Guess, Need, Saving, Uncounted};
 use crate::compose::share_of_time;
-use crate::figures::Unit;
 use crate::file::Measure;
 use sim::text::{counted, harmless};
 
@@ -84,7 +83,7 @@ pub(crate) fn downtime(answer: &Answer) -> Option<String> {
 }
 
 /// How much of the downtime is a guess.
-pub(super) fn guessed(answer: &Answer) -> Option<String> {
+fn guessed(answer: &Answer) -> Option<String> {
     let share = answer.software.grounds.guessed_share?;
     let share = if share > 0.0 { rough_share(share) } else { "none".to_owned() };
     Some(format!("{share} of it rests on guessed rates"))
@@ -100,22 +99,6 @@ pub(crate) fn deciding(answer: &Answer) -> Option<String> {
         TIME.with(widest.low, 2),
         TIME.with(widest.high, 2)
     ))
-}
-
-/// What the runs of `event` have shown of losses, with the bound that follows.
-pub(crate) fn losses(event: &EventAnswer) -> String {
-    let runs = counted(event.runs, "run");
-    match &event.loss {
-        Figure::None { reason } => reason.clone(),
-        bound @ Figure::Below { seen: None, .. } => {
-            format!("none in {runs}, so in {} of such events", say(bound, Unit::Percent))
-        }
-        share => format!(
-            "up to {} in {runs}, in {} of such events",
-            counted(event.lost_most, "write"),
-            say(share, Unit::Percent)
-        ),
-    }
 }
 
 /// What saves most of the headline. If nothing answers its largest cause, that comes first.

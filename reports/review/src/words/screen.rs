@@ -1,14 +1,11 @@
-//! The result of a review on one screen.
+//! The result of a review in a terminal: its first screen, and what a reader must know beside that.
 
-use super::claims::{SEEDS_MAX, is_unproven, lacking, result};
-use super::summary::{YEAR, time_a_year};
-use super::{
-    SUMMARY, TIME, cell, effects, grounds, interrupted, limit, say, software, summary, table, verdict,
-};
-use crate::answer::{Answer, ClaimAnswer, ClaimVerdict, Column, EventAnswer, HEADS, MitigationAnswer, Open};
-use crate::compose::share_of_time;
-use crate::figures::{percent, two_digits};
-use crate::file::{Measure, USUAL_LOSS_CLAIM};
+use super::claims::SEEDS_MAX;
+use super::opening::{self, Opening};
+use super::picture::{Bar, Sort};
+use super::{grounds, interrupted, limit, sentence, software, table, verdict};
+use crate::answer::{Answer, ClaimAnswer, Open};
+use crate::file::USUAL_LOSS_CLAIM;
 use sim::text::{counted, harmless, quoted};
 
 /// The most items of a list, and the most entrances beside the first.
@@ -17,17 +14,52 @@ const OTHERS_MOST: usize = 4;
 /// The most workloads off the way.
 const UNCOUNTED_MOST: usize = 4;
 
-/// The verdicts of all entrances, with the causes and advice of one: the first that misses a claim, or else the first.
-/// `call` starts hogwash.
-pub fn screen(answers: &[Answer], call: &str) -> Vec<String> {
-    let mut all = Vec::from_iter(answers);
-    all.sort_by_key(|answer| {
-        answer.claims.iter().all(|claim| claim.correlated.verdict != ClaimVerdict::Missed)
-    });
-    let Some((first, others)) = all.split_first() else { return Vec::new() };
+/// The columns of the longest bar.
+const BAR_COLUMNS: f64 = 40.0;
+/// The end of a bar, by its eighths of a column.
+const EIGHTHS: [&str; 8] = ["", "▏", "▎", "▍", "▌", "▋", "▊", "▉"];
+
+/// One verdict, one picture, the three shared causes, and what to do first. `call` starts hogwash.
+pub fn first_screen(answers: &[Answer], call: &str) -> Vec<String> {
+    let Some(opening) = Opening::of(answers, call) else { return Vec::new() };
     let mut lines = Vec::from_iter(answers.iter().find_map(interrupted));
-    lines.extend(verdicts(first, headline));
-    lines.extend(if first.way.is_empty() { of_file(first) } else { of_entrance(first) });
+    lines.extend([harmless(&format!("{}: {}", opening.verdict, opening.sentence)), String::new()]);
+    let longest = opening.picture.longest();
+    lines.extend(table(&Vec::from_iter(opening.picture.bars.iter().map(|one| bar(one, longest)))));
+    lines.extend(opening.picture.notes.iter().map(|note| format!("  {}", harmless(note))));
+    let each = opening.rows.iter().flat_map(|row| {
+        let found = Vec::from_iter(row.found.iter().filter(|text| !text.is_empty()).cloned()).join("; ");
+        let run = Vec::from_iter([row.seed.clone()].into_iter().chain(row.replay.clone())).join(": ");
+        rows(row.cause, [row.event.clone(), found, row.remedy.clone(), run])
+    });
+    lines.extend([String::new()].into_iter().chain(table(&Vec::from_iter(each))).chain([String::new()]));
+    lines.extend(opening.idle.iter().map(|text| harmless(&format!("does nothing: {text}"))));
+    lines.push(harmless(&format!("do first: {}", opening.first)));
+    lines
+}
+
+fn bar(one: &Bar, longest: f64) -> Vec<String> {
+    #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "a few columns")]
+    let eighths = (8.0 * BAR_COLUMNS * one.value / longest).round() as usize;
+    let indent = if one.sort == Sort::Part { "  " } else { "" };
+    let drawn = "█".repeat(eighths / 8) + EIGHTHS[eighths % 8];
+    vec![format!("{indent}{}", harmless(&one.name)), format!("│{drawn} {}", one.label())]
+}
+
+/// The first screen, and below it the open questions, and the other entrances in short.
+pub fn screen(answers: &[Answer], call: &str) -> Vec<String> {
+    let Some(first) = opening::leading(answers) else { return Vec::new() };
+    let others = Vec::from_iter(answers.iter().filter(|one| !std::ptr::eq(*one, first)));
+    let mut lines = first_screen(answers, call);
+    lines.push(String::new());
+    lines.extend(warnings(first));
+    let all = [
+        rows(grounds::UNCOUNTED, self::first(grounds::uncounted(first), UNCOUNTED_MOST)),
+        rows("from the survey", some(first.software.grounds.surveyed.clone())),
+        rows("taken never to fail", [grounds::some_names(&first.software.grounds.unrated, 4)]),
+        rows("given, but not simulated", some(software::unsimulated(first))),
+    ];
+    lines.extend(table(&all.concat()));
     lines.extend(others.iter().take(OTHERS_MOST).flat_map(|answer| in_short(answer)));
     lines.extend(
         (others.len() > OTHERS_MOST)
@@ -35,10 +67,9 @@ pub fn screen(answers: &[Answer], call: &str) -> Vec<String> {
     );
     let failed = answers.iter().flat_map(|answer| &answer.failed);
     lines.extend(some(failed.map(|why| format!("warning: a run has no outcome: {why}")).collect()));
-    lines.push(format!(
-        "in brackets: {} intervals; -v and the page have all events, and what isn't counted",
-        percent(first.confidence)
-    ));
+    lines.push(
+        "-v and the page have each claim with its interval, all events, and what isn't counted".to_owned(),
+    );
     lines.extend(
         next(first, call)
             .or_else(|| others.iter().find_map(|one| to_answer(one)))
@@ -53,19 +84,23 @@ fn to_answer(answer: &Answer) -> Option<String> {
     Some(format!("`cp {} needs.toml`, correct that file, and add `--inputs needs.toml`", quoted(&own.file)))
 }
 
-/// What settles the first open point of `answer`, or else improves its figure.
+/// What settles the first open point of `answer`.
 fn next(answer: &Answer, call: &str) -> Option<String> {
     let settles = |claim: &ClaimAnswer| match claim.open.as_ref()? {
         Open::Runs { seeds, .. } => {
             (*seeds <= SEEDS_MAX).then(|| format!("run it again with `--seeds {seeds}`"))
         }
-        Open::Frequency { event, .. } | Open::Duration { event, .. } => Some(if answer.has_file() {
-            format!("narrow the range of `{event}` in the review file")
-        } else {
-            format!(
-                "narrow the range of `{event}`, by an `[[event]]` or a longer log in the file of `--inputs`"
-            )
-        }),
+        Open::Frequency { event, .. } | Open::Duration { event, .. } => {
+            Some(if answer.has_file() && answer.software.grounds.guessed.contains(event) {
+                format!("replace the guess `{event}` by an event with its `cause` in the review file")
+            } else if answer.has_file() {
+                format!("narrow the range of `{event}` in the review file")
+            } else {
+                format!(
+                    "narrow the range of `{event}`, by an `[[event]]` or a longer log in the file of `--inputs`"
+                )
+            })
+        }
         Open::Recovery { event } => {
             let own = answer.events.iter().filter(|one| event.starts_with(&one.name));
             let plan = own.max_by_key(|one| one.name.len())?.replay.as_ref()?;
@@ -73,38 +108,9 @@ fn next(answer: &Answer, call: &str) -> Option<String> {
         }
         Open::Unfinished { .. } => None,
     };
-    let has_patches = answer.mitigations.iter().any(|one| one.patch.is_some());
     // Real servers can't be run often enough to prove a default claim about losses.
     to_answer(answer)
         .or_else(|| answer.claims.iter().filter(|claim| claim.name != USUAL_LOSS_CLAIM).find_map(settles))
-        .or_else(|| {
-            let patches = if has_patches { "; -v and the page have patches" } else { "" };
-            answer
-                .software
-                .advice
-                .first()
-                .map(|_| format!("for less downtime, take the first advice{patches}"))
-        })
-}
-
-fn is_mean(claim: &ClaimAnswer) -> bool {
-    claim.measure == Measure::Downtime && claim.promise.is_none() && claim.correlated.figure.below().is_some()
-}
-
-/// The result of `claim` in the unit of the rows below it. The reason for an open verdict has its own line.
-fn headline(claim: &ClaimAnswer, answer: &Answer) -> String {
-    let figure = &claim.correlated.figure;
-    let text = match () {
-        () if !is_mean(claim) => result(claim, answer),
-        () => {
-            format!("down {} a year; the target allows {}", time_a_year(figure), YEAR.with(claim.target, 2))
-        }
-    };
-    let leaning = figure.value().filter(|_| is_mean(claim) && claim.open.is_some()).map(|value| {
-        let word = if value > claim.target { "misses" } else { "meets" };
-        format!(". The estimate {word} the target, but is too uncertain")
-    });
-    text + &leaning.unwrap_or_default() + &lacking(claim, answer).replacen(". ", "\n  ", 1)
 }
 
 fn earned(claim: &ClaimAnswer, answer: &Answer) -> String {
@@ -113,14 +119,18 @@ fn earned(claim: &ClaimAnswer, answer: &Answer) -> String {
 }
 
 /// The title, and each claim in a sentence.
-pub(super) fn verdicts(answer: &Answer, sentence: fn(&ClaimAnswer, &Answer) -> String) -> Vec<String> {
+pub(super) fn verdicts(answer: &Answer) -> Vec<String> {
     let mut lines = vec![format!("{}: {}", answer.review, answer.why)];
-    lines.extend(software::loss(answer).map(|text| format!("DATA IS LOST: {text}")));
     lines.extend(
         answer.claims.iter().map(|claim| format!("{}: {}", earned(claim, answer), sentence(claim, answer))),
     );
-    lines.extend(some(grounds::questions(answer).map(|text| format!("QUESTION: {text}")).collect()));
-    lines
+    [lines, warnings(answer)].concat()
+}
+
+/// Lost data, and the questions that matter most.
+fn warnings(answer: &Answer) -> Vec<String> {
+    let questions = some(grounds::questions(answer).map(|text| format!("QUESTION: {text}")).collect());
+    software::loss(answer).map(|text| format!("DATA IS LOST: {text}")).into_iter().chain(questions).collect()
 }
 
 /// The first `items`, and how many follow.
@@ -146,28 +156,6 @@ pub(super) fn rows(head: &str, texts: impl IntoIterator<Item = String>) -> Vec<V
         .collect()
 }
 
-fn of_entrance(answer: &Answer) -> Vec<String> {
-    let of_downtime = answer.claims.iter().find(|claim| claim.measure == Measure::Downtime);
-    let Some(claim) = of_downtime.or(answer.claims.first()) else { return Vec::new() };
-    let [formula, simulated, loss] = summary(claim, answer);
-    let is_mean = is_mean(claim);
-    let all = [
-        rows("downtime", if is_mean { grounds::guessed(answer) } else { grounds::downtime(answer) }),
-        rows("P^N (independent failures)", [formula]),
-        rows(SUMMARY[1], (!is_mean).then_some(simulated)),
-        rows(software::GUESSED, software::with_guesses(claim, answer)),
-        rows(HEADS.production, summary::production(claim, answer)),
-        rows(SUMMARY[2], [loss]),
-        rows("largest causes", [summary::largest_causes(claim, answer)]),
-        rows(grounds::UNCOUNTED, first(grounds::uncounted(answer), UNCOUNTED_MOST)),
-        rows("advice", some(grounds::advice(answer))),
-        rows("from the survey", some(answer.software.grounds.surveyed.clone())),
-        rows("taken never to fail", [grounds::some_names(&answer.software.grounds.unrated, 4)]),
-        rows("given, but not simulated", some(software::unsimulated(answer))),
-    ];
-    table(&all.concat())
-}
-
 fn in_short(answer: &Answer) -> Vec<String> {
     let claims = Vec::from_iter(answer.claims.iter().map(|claim| earned(claim, answer)));
     let loss = software::loss(answer).map(|text| format!("DATA IS LOST: {text}"));
@@ -178,75 +166,4 @@ fn in_short(answer: &Answer) -> Vec<String> {
     });
     let details = loss.into_iter().chain(figures).chain(uncounted).map(|text| format!("  {text}"));
     [format!("{}: {}", answer.why, claims.join("; "))].into_iter().chain(details).collect()
-}
-
-/// How often the largest cause happens, and for how long.
-fn largest_event(claim: &ClaimAnswer, answer: &Answer) -> Option<String> {
-    let largest = answer.contributors.iter().find(|one| one.measure == claim.measure)?;
-    let event = answer.events.iter().find(|event| event.name == largest.name)?;
-    Some(format!(
-        "{}: {} times a year, for {}",
-        event.name,
-        two_digits(event.per_year),
-        TIME.with(event.hours, 2)
-    ))
-}
-
-/// How often `event` happens at all its places, and who says so.
-fn rate(event: &EventAnswer) -> String {
-    let (per_year, hours) = (two_digits(event.per_year), TIME.with(event.hours, 2));
-    format!("{}: {per_year} a year, for {hours} ({})", event.name, event.source)
-}
-
-fn of_file(answer: &Answer) -> Vec<String> {
-    let mut lines = Vec::new();
-    for claim in answer.claims.iter().take(ITEMS_MOST) {
-        let is_downtime = claim.measure == Measure::Downtime;
-        let change =
-            |one: &MitigationAnswer| if is_downtime { one.down_hours.value } else { one.losses.value };
-        let best = answer.mitigations.iter().min_by(|one, other| change(one).total_cmp(&change(other)));
-        let best = best.filter(|one| change(one) < 0.0);
-        let row = |(name, column): (&str, &Column)| {
-            let mark = if std::ptr::eq(column, &claim.correlated) { "  ← the verdict" } else { "" };
-            vec![format!("  {name}"), cell(claim, column) + mark]
-        };
-        let bound = |event: &EventAnswer| format!("{}: {}", event.name, grounds::losses(event));
-        let mut all = match is_unproven(claim, answer) {
-            true => rows("  lost", answer.events.iter().filter(|event| event.runs > 0).map(bound)),
-            false => claim.columns().map(row).to_vec(),
-        };
-        let guessed = answer.software.with_guesses.as_ref().filter(|_| is_downtime);
-        all.extend(rows(
-            &format!("  {}", software::GUESSED),
-            guessed.map(|all| {
-                format!(
-                    "{} a year, with bad releases, configs and poison at default rates; not part of the verdict",
-                    say(&share_of_time(all.down_hours.clone()), YEAR)
-                )
-            }),
-        ));
-        all.extend(rows("  largest causes", [summary::largest_causes(claim, answer)]));
-        let effect = |one: &MitigationAnswer| {
-            format!("{}: {}", one.names.join(" and "), effects(one)[usize::from(is_downtime)])
-        };
-        if answer.has_file() {
-            all.extend(rows("  your input", largest_event(claim, answer)));
-            all.extend(rows("  advice", best.map(effect)));
-        } else {
-            all.extend(rows("  cures", answer.mitigations.iter().map(effect)));
-        }
-        lines.push(claim.name.clone());
-        lines.extend(table(&all));
-    }
-    if !answer.has_file() {
-        let all = [
-            rows("it hangs on", grounds::deciding(answer)),
-            rows("rates", answer.events.iter().map(rate)),
-            rows("assumed", answer.caveats.clone()),
-            rows("given, but not simulated", some(software::unsimulated(answer))),
-        ];
-        lines.push("what it rests on; `--inputs` takes your own rates and claims".to_owned());
-        lines.extend(table(&all.concat()).into_iter().map(|line| format!("  {line}")));
-    }
-    lines
 }

@@ -122,24 +122,16 @@ pub(crate) fn difference(claim: &ClaimAnswer, answer: &Answer) -> Option<String>
         _ => "P^N and the simulation agree",
     };
     let causes = if causes.is_empty() { causes } else { format!(" The largest causes: {causes}.") };
-    let guessed: f64 =
-        answer.software.causes.iter().filter(|one| !one.in_headline).map(|one| one.down_hours).sum();
-    let guessed = (guessed > 0.0 && claim.measure == Measure::Downtime).then(|| {
-        format!(
-            " Neither figure has the guessed causes in software, which add {} a year.",
-            TIME.with(guessed, 2)
-        )
-    });
-    Some(format!("{why}.{causes}{}", guessed.unwrap_or_default()))
+    Some(format!("{why}.{causes}"))
 }
 
 /// For each stop of a request: its name, its replicas, what P^N says of it, and why it counts.
 pub(crate) fn way(answer: &Answer) -> Vec<Vec<String>> {
     let row = |stop: &crate::deployed::Stop| {
         let needed = answer.software.quorums.get(&stop.name()).copied();
-        let hours = answer
-            .hours_by_formula(stop.replicas, needed.unwrap_or(1))
-            .map(|hours| TIME.with(hours, 2) + " a year");
+        let hours = answer.hours_by_formula(stop.replicas, needed.unwrap_or(1)).map(|hours| {
+            if stop.replicas == 1 { "none".to_owned() } else { TIME.with(hours, 2) + " a year" }
+        });
         vec![
             stop.name(),
             needed.map(|needed| format!("{needed} of ")).unwrap_or_default()

@@ -9,13 +9,23 @@ use review::file::{USUAL_CLAIM, USUAL_LOSS_CLAIM};
 use review::words;
 use std::path::Path;
 
-const MISSED: &str = "With shared causes, the system misses a claim about its downtime or its risk of loss.";
+const MISSED: &str = "With all causes, the system misses a claim about its downtime or its risk of loss.";
 const UNENDED: &str = "A run of a review doesn't end, which leaves its claims unproven.";
 
 /// The team's own claims that `answer` misses.
-pub(super) fn missed(answer: &Answer) -> impl Iterator<Item = &ClaimAnswer> {
+fn missed(answer: &Answer) -> impl Iterator<Item = &ClaimAnswer> {
     let own = answer.claims.iter().filter(|claim| ![USUAL_CLAIM, USUAL_LOSS_CLAIM].contains(&&*claim.name));
     own.filter(|claim| claim.correlated.verdict == ClaimVerdict::Missed)
+}
+
+/// Those of them that it also misses without the guessed causes in software.
+pub(super) fn binding(answer: &Answer) -> impl Iterator<Item = &ClaimAnswer> {
+    missed(answer).filter(|claim| answer.binding_verdict(claim) == ClaimVerdict::Missed)
+}
+
+/// Whether only those causes make it miss one.
+pub(super) fn is_missed_by_guess(answer: &Answer) -> bool {
+    missed(answer).count() > binding(answer).count()
 }
 
 /// Whether a run has no outcome although all were made, as when a task spins.
@@ -36,7 +46,7 @@ pub(super) fn acceptance(answer: &Answer, claim: &ClaimAnswer) -> Acceptance {
 /// The missed claims of `answer` that count, and that the baseline lacks. A guess alone misses none.
 pub(super) fn failing<'a>(answer: &'a Answer, guessed: &[String], known: &Baseline) -> Vec<&'a ClaimAnswer> {
     let is_new = |claim: &&ClaimAnswer| !known.has(&acceptance(answer, claim));
-    missed(answer).filter(|claim| !guessed.contains(&claim.name)).filter(is_new).collect()
+    binding(answer).filter(|claim| !guessed.contains(&claim.name)).filter(is_new).collect()
 }
 
 impl Reviewed {

@@ -4,21 +4,23 @@ use super::exposures::{self, Exposed};
 use super::needs::Way;
 use super::surveyed::Surveyed;
 use super::worth::Worth;
-use super::{LEDGER, advice, claims, doubts, fleet, gaps, shards, stated, variants};
+use super::{LEDGER, advice, claims, doubts, fleet, gaps, rows, shards, stated, variants};
 use crate::cli::ReviewArgs;
 use crate::commands::survive::say;
 use crate::exit::Exit;
 use crate::program::Program;
 use anyhow::{Context as _, Result, ensure};
+use catalogue::spread::Row;
+use import::IdleSafeguard;
 use programs::cluster::Fleet;
-use review::answer::{Answer, ClaimVerdict, Figure};
+use review::answer::{Answer, ClaimVerdict, Figure, Idle};
 use review::batch::Runs;
 use review::deployed::{Cure, Deployed, RUN, down_hours, frequency_of};
 use review::failing::UNSERVED_MAX;
 use review::figures::percent;
 use review::file::{Inputs, Measure};
 use review::outcome::Frame;
-use review::software::{Exposure, Software, Standing};
+use review::software::{Exposure, Software};
 use review::study::Study;
 use scenarios::campaign::{Campaign, Shard};
 use scenarios::case::Case;
@@ -41,6 +43,9 @@ pub(super) struct Context<'a> {
     pub(super) given: &'a Inputs,
     pub(super) surveyed: &'a Surveyed,
     pub(super) ready_ns: u64,
+    /// What wrong values and deadly requests did to the programs.
+    pub(super) measured: &'a [Row],
+    pub(super) idle: &'a [IdleSafeguard],
 }
 
 /// An entrance under review.
@@ -87,8 +92,7 @@ impl<'a> Entrance<'a> {
             return Ok(Some(0.0));
         };
         let runs = self.run(deployed.runs(), Runs::default(), "trying it alone")?;
-        let modelled = software.exposures.iter().filter(|one| one.standing == Standing::Headline);
-        let modelled: f64 = modelled.map(Exposure::down_hours).sum();
+        let modelled: f64 = software.counted().map(Exposure::down_hours).sum();
         Ok(down_hours(&review, &deployed.cases, &runs).map(|hours| hours + modelled))
     }
 
@@ -128,8 +132,8 @@ impl<'a> Entrance<'a> {
         runs.set_restore(0.0);
         let without = study.answer(runs)?;
         runs.set_restore(Duration::from_secs(inputs.restore()).as_secs_f64());
-        let names = claims::missed(answer).map(|claim| claim.name.clone());
-        Ok(names.filter(|name| claims::missed(&without).all(|claim| claim.name != *name)).collect())
+        let names = claims::binding(answer).map(|claim| claim.name.clone());
+        Ok(names.filter(|name| claims::binding(&without).all(|claim| claim.name != *name)).collect())
     }
 
     /// Runs its cases, and then those with the cures that they suggest. Also returns how the worst run ended, and the claims
@@ -161,19 +165,8 @@ impl<'a> Entrance<'a> {
             }
         }
         let is_stopped = || campaign.end().is_some();
-        let remedies =
-            if is_stopped() { Vec::new() } else { remedies(subject, &deployed.cases, inputs, &runs) };
-        let few = seeds.div_ceil(3);
-        for Remedy { name, patch, contains, subject } in remedies {
-            let cases = self.cases(&subject, few);
-            software
-                .cured
-                .push(exposures::all(Exposed { fleet: &self.fleet_of(&subject), ..self.exposed(&cases) }));
-            deployed.cures.push(Cure { name, patch, contains, cases });
-        }
-        if !deployed.cures.is_empty() {
-            deployed.uncured = self.cases(subject, few);
-            runs = self.run(deployed.runs(), runs, "trying fixes")?;
+        if !is_stopped() {
+            runs = self.try_cures(&mut deployed, &mut software, runs)?;
         }
         let study = Study::of(&review, program.stack.as_ref(), &deployed)?.with_software(&software);
         let (mut answer, trouble) = (study.answer(&runs)?, super::trouble(&runs));
@@ -190,6 +183,7 @@ impl<'a> Entrance<'a> {
             answer.software.grounds.unpatched_stores = variants::without_volumes(subject);
         }
         let missed_by_guess = self.missed_by_guess((&study, &deployed.cases), &answer, &mut runs)?;
+        answer.mark_guessed(doubts::guessed(&answer, inputs));
         answer.software.grounds = doubts::grounds(self, way, surveyed, &answer)?;
         // A dependency has one status, that of its evidence.
         for (stop, need) in answer.way.iter_mut().zip(&answer.software.grounds.needs) {
@@ -197,10 +191,37 @@ impl<'a> Entrance<'a> {
         }
         answer.software.grounds.file = super::needs_file(program, subject.name()).display().to_string();
         if !is_stopped() {
-            answer.software.advice = advice::all(self, &review, &deployed.cases, &answer)?;
+            answer.software.advice = advice::all(self, &review, &deployed.cases, &mut answer)?;
             Worth { entrance: self, deployed: &deployed, review: &review }.add(&mut answer, runs)?;
         }
+        answer.software.grounds.idle = self.context.idle.iter().map(|one| idle(one, &answer)).collect();
+        rows::complete(&mut answer, self.exposed(&deployed.cases), self.measured());
         Ok((answer, trouble, missed_by_guess))
+    }
+
+    /// Adds the cures that its `runs` suggest, and the corrections of its idle safeguards, and makes their runs too.
+    fn try_cures(&self, deployed: &mut Deployed, software: &mut Software, runs: Runs) -> Result<Runs> {
+        let mut remedies = remedies(&self.subject, &deployed.cases, &self.inputs, &runs);
+        remedies
+            .splice(..0, self.context.idle.iter().filter_map(|one| variants::repaired(&self.subject, one)));
+        let few = deployed.seeds.div_ceil(3);
+        for Remedy { name, patch, contains, subject } in remedies {
+            let cases = self.cases(&subject, few);
+            software
+                .cured
+                .push(exposures::all(Exposed { fleet: &self.fleet_of(&subject), ..self.exposed(&cases) }));
+            deployed.cures.push(Cure { name, patch, contains, cases });
+        }
+        if deployed.cures.is_empty() {
+            return Ok(runs);
+        }
+        deployed.uncured = self.cases(&self.subject, few);
+        self.run(deployed.runs(), runs, "trying fixes")
+    }
+
+    /// What was measured, unless stand-ins serve it.
+    fn measured(&self) -> &[Row] {
+        if self.subject.has_stand_ins { &[] } else { self.context.measured }
     }
 
     /// Keeps hours of production that come from an incident log from deciding claims about lost data.
@@ -240,7 +261,13 @@ impl<'a> Entrance<'a> {
 
     /// Its fleet, in a review that runs these `cases`.
     pub(super) fn exposed<'s>(&'s self, cases: &'s [Case]) -> Exposed<'s> {
-        Exposed { fleet: &self.fleet, inputs: &self.inputs, surveyed: self.context.surveyed, cases }
+        Exposed {
+            fleet: &self.fleet,
+            inputs: &self.inputs,
+            surveyed: self.context.surveyed,
+            cases,
+            measured: self.measured(),
+        }
     }
 
     /// The fleet of a changed `subject`.
@@ -257,7 +284,7 @@ impl<'a> Entrance<'a> {
         };
         let mut all = subject.cases(Effort { seeds, seconds: &seconds });
         all.retain_mut(|case| {
-            case.places *= exposures::share_of_runs(&self.fleet, &self.inputs, case);
+            case.places *= exposures::share_of_runs(self.exposed(&[]), case);
             case.places > 0.0
         });
         all
@@ -285,6 +312,12 @@ impl<'a> Entrance<'a> {
         runs.set_restore(Duration::from_secs(self.inputs.restore()).as_secs_f64());
         Ok(runs)
     }
+}
+
+/// `one` with what its correction saves in `answer`.
+fn idle(one: &IdleSafeguard, answer: &Answer) -> Idle {
+    let tried = answer.mitigations.iter().find(|tried| tried.names == [variants::correction(one)]);
+    Idle::new(one.name.clone(), one.why.clone(), tried.map(|tried| -tried.down_hours.value))
 }
 
 fn empties_a_store(cases: &[Case], runs: &Runs) -> bool {

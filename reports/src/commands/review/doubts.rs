@@ -16,20 +16,16 @@ const FEWER_SEEDS: u64 = 6;
 /// An uncounted workload joins the question if it costs this share of what the costliest does.
 const COST_LEAST: f64 = 0.1;
 
-/// The share of the downtime of `answer` whose rate or duration `inputs` don't give.
-fn guessed_share(answer: &Answer, inputs: &Inputs) -> Option<f64> {
+/// The events of `answer` whose rate or duration `inputs` don't give.
+pub(super) fn guessed(answer: &Answer, inputs: &Inputs) -> Vec<String> {
     // The events that follow from a rate of rollouts have no frequency of their own.
     let is_given = |name: &str| {
         let loses = answer.contributors.iter().any(|one| one.measure == Measure::Loss && one.name == name);
         let has_guessed_restore =
             loses && answer.software.grounds.restore.is_some_and(|(_, is_given)| !is_given);
         inputs.frequencies.iter().any(|one| one.title() == name && !one.has_guess()) && !has_guessed_restore
-            || inputs.dependencies.iter().any(|one| one.name == name)
     };
-    let causes = answer.contributors.iter().filter(|one| one.measure == Measure::Downtime);
-    let all: f64 = causes.clone().map(|one| one.per_year).sum();
-    (all > 0.0)
-        .then(|| causes.filter(|one| !is_given(&one.name)).fold(0.0, |sum, one| sum + one.per_year) / all)
+    answer.events.iter().map(|event| event.name.clone()).filter(|name| !is_given(name)).collect()
 }
 
 fn value(claim: &ClaimAnswer) -> f64 {
@@ -74,10 +70,9 @@ pub(super) fn grounds(
     let mut grounds = answer.software.grounds.clone();
     grounds.needs = way.needs();
     grounds.unrated = way.unrated();
-    grounds.guessed_share = guessed_share(answer, &entrance.inputs);
     grounds.surveyed = surveyed.sentences();
     grounds.has_unrated_poison = !surveyed.poisons.is_empty()
-        && !answer.software.causes.iter().any(|one| one.kind == "poison" && one.in_headline);
+        && entrance.inputs.frequencies.iter().all(|one| one.kind != "poison" || one.is_default);
     let hours = answer.down_hours.value().unwrap_or(0.0);
     let seeds = answer.seeds.div_ceil(FEWER_SEEDS);
     let uncounted = uncounted(entrance, way, seeds)?;

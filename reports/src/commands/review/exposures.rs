@@ -1,6 +1,7 @@
 //! The bad changes and the poison that a fleet can get, and how they share the work with runs.
 
 use super::surveyed::Surveyed;
+use catalogue::spread::{self, Row, SharedCause, Trial};
 use programs::cluster::{Cause, Flaw, Fleet, Workload};
 use review::deployed::{frequency_of, subject};
 use review::file::{FLAWS, Frequency, Inputs};
@@ -32,7 +33,8 @@ fn is_guarded(fleet: &Fleet, workload: &Workload) -> bool {
 }
 
 /// The share of the events of `case` that its runs stand for.
-pub(super) fn share_of_runs(fleet: &Fleet, inputs: &Inputs, case: &Case) -> f64 {
+pub(super) fn share_of_runs(exposed: Exposed<'_>, case: &Case) -> f64 {
+    let Exposed { fleet, inputs, .. } = exposed;
     let Some(frequency) = frequency_of(inputs, case).filter(|one| one.rate.per_year > 0.0 && !one.is_logged)
     else {
         return 0.0;
@@ -44,6 +46,7 @@ pub(super) fn share_of_runs(fleet: &Fleet, inputs: &Inputs, case: &Case) -> f64 
                 frequency.is_default && releases(inputs, workload).is_some_and(|one| !one.is_default);
             f64::from(!is_replaced && !is_guarded(fleet, workload))
         }
+        None if exposed.trials(&frequency, subject(case)).is_some() => 0.0,
         // The programs show what wrong values do to their start.
         None if case.kind == CONFIG && !frequency.is_default => frequency.flaws[0],
         None => 1.0,
@@ -64,9 +67,35 @@ pub(super) struct Exposed<'a> {
     pub(super) inputs: &'a Inputs,
     pub(super) surveyed: &'a Surveyed,
     pub(super) cases: &'a [Case],
+    /// What wrong values and deadly requests did to its programs.
+    pub(super) measured: &'a [Row],
 }
 
-impl Exposed<'_> {
+impl<'a> Exposed<'a> {
+    /// The runs that show what the event of `frequency` does at `place`; `None` if the model must tell. There are none where
+    /// nothing can be pushed.
+    pub(super) fn trials(&self, frequency: &Frequency, place: &str) -> Option<Vec<&'a Trial>> {
+        let cause = frequency.cause().filter(|cause| *cause != SharedCause::Power && !frequency.is_logged)?;
+        let row = self.measured.iter().find(|row| row.cause == cause)?;
+        let roles = self.roles_at(place);
+        let own =
+            Vec::from_iter(row.trials.iter().filter(|one| one.roles.iter().any(|role| roles.contains(role))));
+        let is_whole = row.standing == spread::Standing::NothingToPush
+            || row.standing == spread::Standing::Measured && row.untried == 0 && row.unjudged.is_empty();
+        (!own.is_empty() || cause == SharedCause::Config && is_whole && frequency.is_default).then_some(own)
+    }
+
+    /// The roles of the workload `place`, or of the users of that ConfigMap.
+    pub(super) fn roles_at(&self, place: &str) -> Vec<String> {
+        let objects = &self.fleet.objects;
+        objects
+            .workload_of(place)
+            .into_iter()
+            .chain(objects.users_of(place))
+            .map(|one| one.role.clone())
+            .collect()
+    }
+
     /// Whether the survey's poison for `role` is stored; `None` if it has found none.
     fn poison(&self, role: &str) -> Option<bool> {
         let entrance = self.fleet.way.first()?.roles.first()?;
@@ -105,7 +134,7 @@ fn rated<'a>(exposed: Exposed<'a>) -> Vec<Source<'a>> {
         |kind: &str, place: &str| cases.iter().any(|case| case.kind == kind && subject(case) == place);
     let source = |frequency: Frequency, place: &'a str| {
         let standing = if frequency.is_default && !inputs.counts_guesses {
-            Standing::Beside
+            Standing::Guessed
         } else {
             Standing::Headline
         };
@@ -138,7 +167,8 @@ fn rated<'a>(exposed: Exposed<'a>) -> Vec<Source<'a>> {
             let applies = |one: &Frequency| {
                 one.of.is_some()
                     || kind == POISON && exposed.poison(role).is_some()
-                    || is_exposed && !(kind == SETTING && one.is_default && has_config)
+                    || (is_exposed || exposed.trials(one, role).is_some_and(|all| !all.is_empty()))
+                        && !(kind == SETTING && one.is_default && has_config)
             };
             all.extend(inputs.frequency_of(kind, role).filter(applies).map(|one| source(one, role)));
         }
@@ -156,16 +186,14 @@ pub(super) fn all(exposed: Exposed<'_>) -> Vec<Exposure> {
     played(exposed, exposed.fleet, &sources(exposed))
 }
 
-/// The hours a year that the events of a fleet cost if it is `changed`.
-pub(super) fn down_hours(exposed: Exposed<'_>, changed: &Fleet) -> f64 {
-    played(exposed, changed, &sources(exposed)).iter().map(Exposure::down_hours).sum()
+/// The same, in the same order, if the fleet is `changed`.
+pub(super) fn with(exposed: Exposed<'_>, changed: &Fleet) -> Vec<Exposure> {
+    played(exposed, changed, &sources(exposed))
 }
 
-/// The same for those of the headline.
-pub(super) fn headline_hours(exposed: Exposed<'_>, changed: &Fleet) -> f64 {
-    let mut sources = sources(exposed);
-    sources.retain(|one| one.standing != Standing::Beside);
-    played(exposed, changed, &sources).iter().map(Exposure::down_hours).sum()
+/// The hours a year that they cost then.
+pub(super) fn down_hours(exposed: Exposed<'_>, changed: &Fleet) -> f64 {
+    with(exposed, changed).iter().map(Exposure::down_hours).sum()
 }
 
 /// The share of a logged outage that is left with the safeguards which `changed` adds to `fleet`.
@@ -186,6 +214,17 @@ fn played(exposed: Exposed<'_>, fleet: &Fleet, sources: &[Source<'_>]) -> Vec<Ex
     for Source { frequency, place, standing } in sources {
         let places = sources.iter().filter(|other| other.frequency.key() == frequency.key()).count();
         let per_year = frequency.among(places as u64).per_year;
+        if let Some(trials) = exposed.trials(frequency, place).filter(|_| per_year > 0.0) {
+            all.extend(trials.iter().map(|trial| Exposure {
+                frequency: frequency.clone(),
+                place: (*place).to_owned(),
+                flaw: software::MEASURED,
+                per_year: per_year / trials.len() as f64,
+                standing: *standing,
+                outcome: software::measured(&trial.losses),
+            }));
+            continue;
+        }
         let lasts = Duration::from_secs_f64(frequency.lasting.map_or(0.0, |one| one.hours_mean()) * 3_600.0);
         let mut add = |cause: Cause<'_>, flaw: &'static str, per_year: f64| {
             all.extend((per_year > 0.0).then(|| {

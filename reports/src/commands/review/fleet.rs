@@ -6,6 +6,7 @@ use programs::cluster::{Container, Fleet, Objects, Quorum, Reason, Safeguard, Se
 use review::file::{Claim, Inputs, Measure, Review};
 use review::servers::Servers;
 use sim::node::Restart;
+use sim::plan::Plan;
 use std::time::Duration;
 use survive::roles::{self, Role};
 use survive::trial::Subject;
@@ -21,7 +22,7 @@ pub(super) fn of(subject: &Subject, inputs: &Inputs, surveyed: &Surveyed, ready_
         Some(Setup { objects, hosts, .. }) => {
             Fleet { objects, hosts, way: subject.way.clone(), ..Fleet::default() }
         }
-        None => of_containers(&roles, inputs),
+        None => of_containers(&roles, subject.way.iter().map(|stop| &stop.roles), inputs),
     };
     let objects = &mut fleet.objects;
     objects.quorums = stated::quorums(subject, inputs);
@@ -49,7 +50,7 @@ pub(super) fn of(subject: &Subject, inputs: &Inputs, surveyed: &Surveyed, ready_
 }
 
 /// Compose stops containers before it starts their successors. Twins are replicas of one workload, unless the inputs name them.
-fn of_containers(roles: &[Role], inputs: &Inputs) -> Fleet {
+fn of_containers<'a>(roles: &[Role], sets: impl Iterator<Item = &'a Vec<String>>, inputs: &Inputs) -> Fleet {
     let is_free =
         |role: &Role| !role.is_store() && stated::workloads(inputs).all(|(_, name)| *name != role.name);
     let (mut workloads, mut firsts) = (Vec::<Workload>::new(), Vec::<&Role>::new());
@@ -68,9 +69,23 @@ fn of_containers(roles: &[Role], inputs: &Inputs) -> Fleet {
         roles::Restart::Never => Restart::NEVER,
         _ => Restart::after(Duration::ZERO),
     };
+    let mut fleet = in_series(workloads);
+    stated::join_replicas(&mut fleet.way, sets);
+    Fleet { restarts: roles.iter().map(|role| (role.name.clone(), restart(role))).collect(), ..fleet }
+}
+
+/// The containers of `plan` that are on this `way`.
+pub(super) fn of_plan(plan: &Plan, way: &[review::deployed::Stop], inputs: &Inputs) -> Fleet {
+    let mut roles = roles::all(plan);
+    roles.retain(|role| way.iter().any(|stop| stop.roles.contains(&role.name)));
+    let mut fleet = of_containers(&roles, way.iter().map(|stop| &stop.roles), inputs);
+    for workload in &mut fleet.objects.workloads {
+        workload.is_store = roles.iter().any(|role| role.name == workload.role && role.is_store());
+    }
     Fleet {
-        restarts: roles.iter().map(|role| (role.name.clone(), restart(role))).collect(),
-        ..in_series(workloads)
+        rollback_seconds: inputs.safeguards.rollback_seconds,
+        retries: inputs.safeguards.retries,
+        ..fleet
     }
 }
 

@@ -2,8 +2,9 @@
 
 use super::exposures::{self, Exposed};
 use super::surveyed::Surveyed;
-use super::{Reviewed, Simulation, campaign, file_name, fleet, folder, records, set_seeds};
+use super::{Reviewed, Simulation, as_survey, campaign, file_name, fleet, folder, records, rows, set_seeds};
 use crate::cli::ReviewArgs;
+use crate::commands::spread;
 use crate::commands::survive::{SurviveArgs, again, say};
 use crate::compose;
 use crate::entry::Entry;
@@ -11,12 +12,12 @@ use crate::exit::Exit;
 use crate::program::Program;
 use crate::run::words::brief;
 use anyhow::{Result, bail, ensure};
+use catalogue::spread::Row;
 use invariants::outage::{Requests, Window};
 use programs::known_products::Durable;
 use review::failing::UNSERVED_MAX;
 use review::file::{Inputs, Safeguards};
 use review::servers::Servers;
-use review::software::Software;
 use scenarios::expectation::Judgement;
 use scenarios::runner::LawReport;
 use scenarios::sandbox::{self, Ending, Sandbox};
@@ -73,12 +74,9 @@ pub(super) fn review(
     let plan = servers.calm_plan(stack)?;
     crate::run::software::check_release(program, &plan)?;
     offer_syncs(&mut servers, &plan, &programs::software(&plan, stack));
-    let software = expose(&mut servers, &inputs);
-    reviewed.notes = [
-        inputs.records.warnings.clone(),
-        crate::run::conclusion::summary(&crate::run::software::of(&programs::software(&plan, stack))),
-    ]
-    .concat();
+    let versions =
+        crate::run::conclusion::summary(&crate::run::software::of(&programs::software(&plan, stack)));
+    reviewed.notes = [inputs.records.warnings.clone(), versions].concat();
     reviewed.notes.iter().for_each(|note| say(program, &harmless(note)));
     let campaign = campaign(program, arguments)?;
     say(program, "starting the cluster without any event …");
@@ -89,6 +87,18 @@ pub(super) fn review(
             return Ok(Err(Exit::NothingRan));
         }
     };
+    let mut survey = as_survey(arguments, &inputs).at(without_zones(&entry));
+    survey.campaign.time_limit =
+        campaign.time_left().and_then(|left| u64::try_from(left.as_nanos() / 2 + 1).ok());
+    // A merge measures them. Where they can't be measured, the model stands in, and the rows say so.
+    let measured = match arguments.campaign.shard {
+        None => spread::measure(program, &survey, &rows::OF_SOFTWARE)?.unwrap_or_default(),
+        Some(_) => Vec::new(),
+    };
+    let (fleet, surveyed) = (&fleet::of_clusters(&servers), &Surveyed::default());
+    let exposed =
+        Exposed { fleet, inputs: &inputs, surveyed, cases: &[], measured: &by_cluster(&servers, &measured) };
+    let software = servers.expose(exposures::all(exposed));
     let simulation = Simulation {
         program,
         arguments,
@@ -99,17 +109,15 @@ pub(super) fn review(
         has_seeds: false,
         complete: &|answer| {
             servers.complete(answer);
+            rows::complete(answer, exposed, &measured);
             Ok(())
         },
     };
-    let (system, compose) = (arguments.file.display().to_string(), arguments.compose.clone());
+    let command =
+        again(program, "review", &SurviveArgs { set: Vec::new(), ..as_survey(arguments, &inputs) }.at(entry));
     Ok(simulation.of(&servers.review)?.map(|own| Reviewed {
         sources: [reviewed.sources, own.sources].concat(),
-        command: again(
-            program,
-            "review",
-            &SurviveArgs { system, compose, ..SurviveArgs::default() }.at(entry),
-        ),
+        command,
         notes: reviewed.notes,
         ..own
     }))
@@ -157,10 +165,13 @@ fn offer_syncs(servers: &mut Servers, plan: &Plan, software: &[programs::Softwar
     }
 }
 
-/// Adds the bad releases, bad settings and poison that the clusters can get.
-fn expose(servers: &mut Servers, inputs: &Inputs) -> Software {
-    let (fleet, surveyed) = (&fleet::of_clusters(servers), &Surveyed::default());
-    servers.expose(exposures::all(Exposed { fleet, inputs, surveyed, cases: &[] }))
+/// `rows` with the names of clusters in place of their members' roles.
+fn by_cluster(servers: &Servers, rows: &[Row]) -> Vec<Row> {
+    let mut rows = rows.to_vec();
+    for trial in rows.iter_mut().flat_map(|row| &mut row.trials) {
+        trial.roles = trial.roles.iter().filter_map(|role| servers.cluster_of(role)).collect();
+    }
+    rows
 }
 
 /// The first key of `inputs` that only the review of an application applies to a compose file.

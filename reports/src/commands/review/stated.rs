@@ -5,6 +5,7 @@ use programs::cluster::{Fleet, Kind, Objects, Quorum, Setup, Workload};
 use review::file::{Inputs, Needed, Review, Unsimulated};
 use scenarios::case::Case;
 use scenarios::diagnostics::{nearest, one_of};
+use sim::description::{Replicas, System};
 use sim::plan::Plan;
 use sim::text::{counted, harmless};
 use survive::roles;
@@ -64,7 +65,25 @@ fn joins_voters(own: &Workload, objects: &Objects, plan: &Plan) -> bool {
         && objects.callees(own).any(|other| other.lists_own_pods && image(other) == image(own))
 }
 
-/// The quorums on the way of `subject`: those that the team states, and those of known products.
+/// How many nodes of `set` users need, if these take over from each other.
+pub(super) fn needed(set: &Replicas) -> Option<u32> {
+    let needed = u32::try_from(set.nodes.len() - set.may_fail.value).ok()?;
+    (set.fails_over() && needed > 1).then_some(needed)
+}
+
+/// Makes one stop of those on a compose file's `way` that are in one of the `sets` of replicas.
+pub(super) fn join_replicas<'a>(way: &mut Vec<Stop>, sets: impl IntoIterator<Item = &'a Vec<String>>) {
+    for roles in sets {
+        let is_own = |stop: &Stop| roles.contains(&stop.roles[0]);
+        let Some(first) = way.iter().position(is_own) else { continue };
+        let own = way[first].roles[0].clone();
+        way[first].roles =
+            [own.clone()].into_iter().chain(roles.iter().filter(|role| **role != own).cloned()).collect();
+        way.retain(|stop| !is_own(stop) || stop.roles[0] == own);
+    }
+}
+
+/// The quorums on the way of `subject`: those that the team states, those of known products, and those of the description.
 pub(super) fn quorums(subject: &Subject, inputs: &Inputs) -> Vec<Quorum> {
     let objects = Setup::of(subject.plan()).map(|setup| setup.objects).unwrap_or_default();
     let is_known = |role: &String| {
@@ -78,10 +97,15 @@ pub(super) fn quorums(subject: &Subject, inputs: &Inputs) -> Vec<Quorum> {
             .get(&format!("{role}.image"))
             .is_some_and(|image| sim::description::Product::image_needs_majority(image))
     };
+    let sets = System::of(subject.plan()).replicas;
     let quorum = |Stop { roles, .. }: &Stop| {
         let stated = roles.iter().find_map(|role| inputs.quorums.get(role).copied());
-        let pods =
-            stated.or(roles.iter().all(is_known).then_some(Needed::Majority))?.among(members(subject, roles));
+        let set = sets.iter().find(|set| objects.workloads.is_empty() && set.roles.contains(&roles[0]));
+        let described = set.and_then(needed).map(Needed::Replicas);
+        let pods = stated
+            .or(described)
+            .or(roles.iter().all(is_known).then_some(Needed::Majority))?
+            .among(members(subject, roles));
         (pods > 1).then(|| Quorum { roles: roles.clone(), pods, is_enforced: subject.has_stand_ins })
     };
     subject.way.iter().filter_map(quorum).collect()
@@ -100,6 +124,20 @@ pub(super) fn with_quorums(subject: &Subject, inputs: &Inputs) -> Result<Subject
         );
     }
     Ok(super::variants::changed(subject, |objects| objects.quorums = quorums))
+}
+
+/// The team's events that `review` lacks, for the reason `why`.
+pub(super) fn left_out(inputs: &Inputs, review: &Review, why: &'static str) -> Vec<Unsimulated> {
+    let given = inputs.frequencies.iter().filter(|one| !one.is_default && one.rate.per_year > 0.0);
+    let lacking =
+        given.filter(|one| review.events.iter().all(|event| event.name != one.title())).map(|one| {
+            Unsimulated {
+                what: format!("`{}`", one.key()),
+                why,
+                hours: one.lasting.map(|lasting| lasting.hours_mean() * one.rate.per_year),
+            }
+        });
+    inputs.unsimulated.iter().cloned().chain(lacking).collect()
 }
 
 /// The inputs that no figure of `review` has. Its runs are those of `cases`.

@@ -3,13 +3,13 @@
 use super::deployed::{Context, Entrance};
 use super::needs::{self, Way};
 use super::records::{self, with_keys};
-use super::{Reviewed, shards, stated};
-use crate::cli::{CampaignArgs, ReviewArgs};
+use super::{Reviewed, as_survey, rows, shards, stated};
+use crate::cli::ReviewArgs;
+use crate::commands::spread;
 use crate::commands::survive::{Opened, SurviveArgs, again, opened, say};
 use crate::exit::Exit;
 use crate::program::Program;
 use anyhow::{Context as _, Result, bail, ensure};
-use import::StandIns;
 use programs::cluster::Setup;
 use review::file::Inputs;
 use review::words;
@@ -61,16 +61,10 @@ pub(super) fn review(
     let way = |entrances: &[Stop], index, subject| {
         Way::new(subject, entrances, &inputs, surveyed_at(entrances, index))
     };
-    let mut ways = Vec::new();
     let mut start = Start::default();
-    if let Some(Setup { objects, .. }) = Setup::of(&imported) {
-        for (index, entrance) in entrances.iter().enumerate() {
-            let subject = opened.system.subject(&start, entrance, &entrances, &inputs.needs);
-            let stops = objects.way(entrance, &entrances, &inputs.needs);
-            ways.push(way(&entrances, index, subject.with_stand_ins(stops)));
-        }
-        show(program, arguments, &ways)?;
-    }
+    let declared = declared(&opened.system, &entrances, &inputs).into_iter().enumerate();
+    let mut ways = Vec::from_iter(declared.map(|(index, subject)| way(&entrances, index, subject)));
+    show(program, arguments, &ways)?;
     if !inputs.wants_stand_ins && !opened.system.needs_no_start(&entrances) {
         start = match started(program, &mut opened, &journal)? {
             Ok(start) => start,
@@ -91,12 +85,28 @@ pub(super) fn review(
     notes.iter().for_each(|note| say(program, &format!("note: {note}")));
     reviewed.notes = [warnings, start.warnings.clone(), notes].concat();
     let campaign = &super::campaign(program, arguments)?;
+    let mut measured = Vec::new();
+    if arguments.campaign.shard.is_none() && ways.iter().any(|way| !way.subject.has_stand_ins) {
+        opened.system.campaign = campaign.share(2);
+        measured = spread::measure_started(program, &opened.system, &start, &rows::OF_SOFTWARE)?;
+    }
+    let (measured, idle, ready_ns) = (&measured, opened.idle_safeguards(), start.ready_ns);
     let entrances = ways.iter().enumerate().map(|(index, way)| {
         let surveyed = surveyed_at(&entrances, index);
-        let context = Context { program, campaign, given: &inputs, surveyed, ready_ns: start.ready_ns };
+        let context = Context { program, campaign, given: &inputs, surveyed, ready_ns, measured, idle };
         Ok((Entrance::new(context, &way.subject)?, way))
     });
     study_all(program, arguments, &entrances.collect::<Result<Vec<_>>>()?, reviewed)
+}
+
+/// The way of each of `entrances` as manifests declare it. A compose file has none.
+fn declared(system: &System<'_>, entrances: &[Stop], inputs: &Inputs) -> Vec<Subject> {
+    let Some(Setup { objects, .. }) = Setup::of(&system.plan) else { return Vec::new() };
+    let subject = |entrance| {
+        let subject = system.subject(&Start::default(), entrance, entrances, &inputs.needs);
+        subject.with_stand_ins(objects.way(entrance, entrances, &inputs.needs))
+    };
+    entrances.iter().map(subject).collect()
 }
 
 /// Adds the answers of `entrances` to `reviewed`.
@@ -131,17 +141,6 @@ fn study_all(
 /// `arguments` with the system and the flags that `survey` has found.
 fn as_found(arguments: &ReviewArgs, survey: &SurviveArgs) -> ReviewArgs {
     ReviewArgs { file: survey.system.clone().into(), compose: survey.compose.clone(), ..arguments.clone() }
-}
-
-fn as_survey(arguments: &ReviewArgs, inputs: &Inputs) -> SurviveArgs {
-    SurviveArgs {
-        system: arguments.file.display().to_string(),
-        campaign: CampaignArgs::with_jobs(arguments.campaign.jobs),
-        set: inputs.settings.clone(),
-        stand_ins: if inputs.wants_stand_ins { StandIns::Always } else { StandIns::WithoutEntrances },
-        compose: arguments.compose.clone(),
-        ..SurviveArgs::default()
-    }
 }
 
 /// Where users enter. If that is a guess, a claim about another workload shows a further entrance.
@@ -244,8 +243,15 @@ fn observed(
     inputs: &Inputs,
 ) -> Result<Subject> {
     let entrance = &entrances[index];
+    let subject = |system: &System<'_>, start: &Start| {
+        let mut subject = system.subject(start, entrance, entrances, &inputs.needs);
+        if !is_cluster(&system.plan) {
+            stated::join_replicas(&mut subject.way, &survive::spread::replica_sets(system, start));
+        }
+        subject
+    };
     let Some(plan) = system.redirected(start, imported, entrance) else {
-        return Ok(system.subject(start, entrance, entrances, &inputs.needs));
+        return Ok(subject(system, start));
     };
     let mut other = System {
         plan,
@@ -266,7 +272,7 @@ fn observed(
     };
     let journal = Journal::of(&program.common.store, other.plan.clone(), "");
     other.charge(&mut start, Source::None, true, &journal)?;
-    Ok(other.subject(&start, entrance, entrances, &inputs.needs))
+    Ok(subject(&other, &start))
 }
 
 /// Checks that each claim is about one of the entrances with these `names`.

@@ -1,5 +1,6 @@
 //! Changed systems that a review tries: with volumes, further replicas, zones or standbys, and with other times to start.
 
+use import::IdleSafeguard;
 use programs::cluster::{
     Fleet, Form, HOST, Kind, OBJECTS, Objects, Patch, Places, Probe, Setup, Spread, Topology, Workload,
 };
@@ -64,6 +65,18 @@ pub(super) fn with_volumes(subject: &Subject) -> Option<Remedy> {
         contains: Vec::new(),
         subject: cured,
     })
+}
+
+/// What corrects the `idle` safeguard, if it is one of a workload on the way of `subject`.
+pub(super) fn repaired(subject: &Subject, idle: &IdleSafeguard) -> Option<Remedy> {
+    let repair = idle.repair.as_ref().filter(|one| subject.roles().any(|role| role == one.role()))?;
+    let subject = changed(subject, |objects| repair.apply(objects));
+    Some(Remedy { name: correction(idle), patch: String::new(), contains: Vec::new(), subject })
+}
+
+/// The name of that.
+pub(super) fn correction(idle: &IdleSafeguard) -> String {
+    format!("correct {}", idle.name)
 }
 
 /// The stores without a volume claim to which no patch can give one.

@@ -67,7 +67,10 @@ impl Worth<'_> {
             added(&grown, &of_replicas).map(|hours| -hours).ok_or("not measured: its runs failed");
         answer.software.replica =
             Some([("P^N", promised), ("the simulation", simulated)].map(|(by, hours)| match roles.len() {
-                0 => saving(format!("a further replica, by {by}"), Err("no workload can simply take one")),
+                0 => saving(
+                    format!("a further replica, by {by}"),
+                    Err("not tried: a further replica of a store would need its data"),
+                ),
                 1..4 => saving(format!("a further replica of {}, by {by}", roles.join(", ")), hours),
                 count => saving(format!("a further replica of {count} workloads, by {by}"), hours),
             }));
@@ -76,15 +79,7 @@ impl Worth<'_> {
             answer.software.slow_start = hours.map(|hours| (variants::SLOW_START, hours));
             answer.caveats.extend(hours.is_none().then(|| "a slower start: its runs failed".to_owned()));
         }
-        let counted = self.counted(fleet);
-        let of_replica = in_runs(&of_replicas)
-            .map(|hours| counted - self.counted(&self.entrance.fleet_of(&grown)) - hours);
-        let name = answer.software.replica.as_ref().map(|[_, simulated]| simulated.name.clone());
-        answer.software.headline_savings.extend(name.zip(of_replica));
-        for (saving, guarded) in self.safeguards(now) {
-            answer.software.headline_savings.insert(saving.name.clone(), counted - self.counted(&guarded));
-            answer.software.safeguards.push(saving);
-        }
+        answer.software.safeguards = self.safeguards(now);
         Ok(())
     }
 
@@ -102,13 +97,8 @@ impl Worth<'_> {
         exposures::down_hours(self.entrance.exposed(&self.deployed.cases), changed)
     }
 
-    /// The same for the causes in the headline.
-    fn counted(&self, changed: &Fleet) -> f64 {
-        exposures::headline_hours(self.entrance.exposed(&self.deployed.cases), changed)
-    }
-
-    /// What each safeguard saves of the hours that are lost `now`, and all together, each with its fleet.
-    fn safeguards(&self, now: f64) -> Vec<(Saving, Fleet)> {
+    /// What each safeguard saves of the hours that are lost `now`, and all together.
+    fn safeguards(&self, now: f64) -> Vec<Saving> {
         let fleet = &self.entrance.fleet;
         let all = Vec::from_iter(
             Safeguard::ALL.into_iter().filter(|one| !fleet.hosts.is_empty() || !one.needs_cluster()),
@@ -118,21 +108,12 @@ impl Worth<'_> {
         };
         let best = self.modelled(&without(None));
         let alone = |one: &Safeguard| match fleet.clone().with(*one) {
-            same if same == *fleet => (saving(one.to_string(), Err("nothing to add")), same),
-            guarded => {
-                let hours_with_others = Some(self.modelled(&without(Some(*one))) - best);
-                (
-                    Saving {
-                        hours_with_others,
-                        ..saving(one.to_string(), Ok(now - self.modelled(&guarded)))
-                    },
-                    guarded,
-                )
-            }
+            same if same == *fleet => saving(one.to_string(), Err("nothing to add")),
+            guarded => Saving {
+                hours_with_others: Some(self.modelled(&without(Some(*one))) - best),
+                ..saving(one.to_string(), Ok(now - self.modelled(&guarded)))
+            },
         };
-        all.iter()
-            .map(alone)
-            .chain([(saving("all these safeguards".to_owned(), Ok(now - best)), without(None))])
-            .collect()
+        all.iter().map(alone).chain([saving("all these safeguards".to_owned(), Ok(now - best))]).collect()
     }
 }

@@ -19,6 +19,8 @@ pub(super) struct Described {
     pub(super) plan: Plan,
     /// What differs from the system as it is deployed.
     pub(super) notes: Vec<String>,
+    /// The safeguards of its manifests that do nothing.
+    pub(super) idle: Vec<import::IdleSafeguard>,
     pub(super) is_imported: bool,
     /// Whether the user has named its client or its target.
     pub(super) is_aimed: bool,
@@ -166,7 +168,7 @@ pub(super) fn described_as(
     let (mut notes, mut unbuilt, mut missing_application) = (Vec::new(), Vec::new(), None);
     let (mut skipped, mut declared) = (BTreeMap::new(), Declared::of_scenario(path));
     let (mut is_guessed, mut file) = (false, path.to_owned());
-    let (mut flags, mut installs) = (Vec::new(), Vec::new());
+    let (mut flags, mut installs, mut idle) = Default::default();
     let (mut lacks_smoke_test, mut is_aimed) = (false, false);
     let is_imported = import::is_compose(path) || import::is_kubernetes(path);
     let scenario = if is_imported {
@@ -175,7 +177,7 @@ pub(super) fn described_as(
         (flags, installs) = (missing_flags(program, arguments, &project), project.installs());
         lacks_smoke_test =
             !project.names_requests() && arguments.set.iter().all(|(key, _)| key != "workload.description");
-        is_aimed = project.is_aimed(&arguments.set);
+        (is_aimed, idle) = (project.is_aimed(&arguments.set), project.idle_safeguards());
         let origin = project.scenario_path();
         let text = project.scenario(origin.parent().unwrap_or(Path::new("")));
         (skipped, declared) = (project.skipped_steps(), project.declared());
@@ -217,6 +219,7 @@ pub(super) fn described_as(
             system::prepared(plan)
         },
         notes,
+        idle,
         is_imported,
         is_aimed,
         declared,

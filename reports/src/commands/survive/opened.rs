@@ -70,6 +70,11 @@ impl Opened<'_> {
         [self.described.notes.clone(), origins::notes(&self.system.plan, self.described.is_imported)].concat()
     }
 
+    /// The safeguards of its manifests that do nothing.
+    pub(crate) fn idle_safeguards(&self) -> &[import::IdleSafeguard] {
+        &self.described.idle
+    }
+
     /// Runs it without faults, and measures its costs.
     pub(crate) fn start_anew(
         &mut self,
