@@ -129,6 +129,7 @@ pub(crate) fn scouted(
         let login = report.writer.as_ref().map(|(client, index)| orders.logins(client).swap_remove(*index));
         (seen.jobs, seen.login) = (jobs(&map).collect(), login.unwrap_or_default());
         (seen.links, seen.report, seen.start_seconds) = (map.links, report, start_seconds(at_ns));
+        seen.places = map.places;
         seen.links.retain(|link| link.from != sim::plan::CLIENT_ROLE && !seen.jobs.contains(&link.from));
         Some(Rc::new(Scouted { peers: project.peers(&seen, overrides)?, seen, errors }))
     });

@@ -141,3 +141,32 @@ fn a_run_without_a_fault_of_the_wanted_kind_has_not_passed() {
         folder.says(&format!("fuzz compose.yaml --seeds 1 --set faults={kind}"), 4, &["0 passed"]);
     }
 }
+
+/// A member of a store that takes signatures for its own region only.
+const REGIONAL: &str = r#"
+import http.server, os, socket, threading, time
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    def do_GET(self):
+        self.rfile.read(int(self.headers.get("content-length", 0)))
+        is_own = "/moon/s3/" in self.headers.get("authorization", "")
+        body = b"" if is_own else b"<Error><Code>AuthorizationHeaderMalformed</Code><Region>moon</Region></Error>"
+        self.send_response(200 if is_own else 400)
+        self.send_header("content-length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+    do_PUT = do_DELETE = do_GET
+
+threading.Thread(target=http.server.ThreadingHTTPServer(("", 9000), Handler).serve_forever).start()
+"#;
+
+#[test]
+fn the_client_of_s3_signs_for_the_region_that_the_server_names() {
+    needs_programs!();
+    let folder = own_cluster(7000);
+    std::fs::write(folder.0.path().join("node.py"), format!("{REGIONAL}{NODE}")).unwrap();
+    std::fs::write(folder.0.path().join("compose.override.yaml"), "x-hogwash: { user: a, password: b }")
+        .unwrap();
+    folder.says("import", 0, &["one cluster"]);
+}

@@ -229,6 +229,8 @@ pub(super) struct Tested {
     start_seconds: u64,
     /// Whether a manager replaces its primary, as Sentinel does.
     is_managed: bool,
+    /// The roles of such managers, if they are in none of the groups.
+    managers: Vec<String>,
     /// The keys of `[workload]`.
     pub(super) workload: Vec<(&'static str, String)>,
 }
@@ -274,19 +276,24 @@ pub(super) fn arrange(mut project: Project, arguments: &Selection) -> Result<Pro
     }
     join_all([&group].into_iter().chain(&groups), &mut project.services);
     project.notes.retain(|note| note != select::ONLY_STORES);
-    let is_manager =
-        |service: &Service| service.instance().is_some_and(|instance| instance.manages_failover());
-    let is_managed = group.nodes() > 1 && project.services.iter().any(is_manager);
+    let managers = Vec::from_iter(managers(&project.services).filter(|_| group.nodes() > 1));
     project.tested = Some(Tested {
         group: group.members(true),
         others: groups.iter().map(|other| other.members(false)).collect(),
         product: Some(group.product()),
         is_observed: false,
         start_seconds: start_seconds(groups.iter().chain([&group])),
-        is_managed,
+        is_managed: !managers.is_empty(),
+        managers,
         workload,
     });
     Ok(project)
+}
+
+/// The roles of the `services` that their files show to be managers of failovers.
+fn managers(services: &[Service]) -> impl Iterator<Item = String> {
+    let is_manager = |service: &&Service| service.instance().is_some_and(|it| it.manages_failover());
+    services.iter().filter(is_manager).map(Service::role)
 }
 
 fn start_seconds<'a>(groups: impl IntoIterator<Item = &'a Group>) -> u64 {
@@ -327,7 +334,8 @@ fn observed(project: &mut Project, seen: &Seen) -> Result<Option<Tested>> {
                 .collect()
         }
     };
-    let is_managed = rest.iter().any(|other| other.manages(first));
+    let managers = Vec::from_iter(managers(services).filter(|role| first.is_called_by(role)));
+    let is_managed = !managers.is_empty() || rest.iter().any(|other| other.manages(first));
     let declared = Vec::from_iter(all.iter().enumerate().map(|(index, group)| {
         let keys = match index {
             0 if is_managed => vec![(FAILOVER, quoted("manager"))],
@@ -353,6 +361,7 @@ fn observed(project: &mut Project, seen: &Seen) -> Result<Option<Tested>> {
         is_observed: true,
         start_seconds: start_seconds(groups.iter().chain(&known)).max(seen.start_seconds),
         is_managed,
+        managers,
         workload,
     };
     let doors = Vec::from_iter(doors.into_iter().map(|port| (port.role.clone(), port.number)));
@@ -493,7 +502,7 @@ impl Tested {
 
     /// Its faults. They begin only after a confirmed write, and so never hit a cluster that hasn't formed.
     pub(super) fn faults(&self) -> String {
-        let Self { group, others, start_seconds: start, .. } = self;
+        let Self { group, others, managers, start_seconds: start, .. } = self;
         let fact = if self.product.is_some_and(|it| it.kind == Kind::Broker) { "confirm" } else { "written" };
         let after = format!("{{ fact = \"{fact}\", from = \"{start}s\", delay = \"2s..16s\" }}");
         let mut blocks = Blocks { after, text: String::new() };
@@ -503,6 +512,8 @@ impl Tested {
         blocks.add("crash", "times = \"1..2\"", "100ms..5s", &crash);
         let power_loss = format!("power-loss = {{ role = \"{everyone}\" }}");
         blocks.add("shared-power-loss", "chance = 0.3", "1s..3s", &power_loss);
+        // A manager that still reaches the primary replaces none.
+        let everyone = [std::slice::from_ref(&everyone), managers].concat().join(", ");
         for group in [group].into_iter().chain(others).filter(|group| group.nodes > 1) {
             let (name, first) = group.first();
             let cut = format!(

@@ -5,7 +5,7 @@ mod orders;
 use crate::Project;
 use crate::service::Service;
 use programs::clients::scout::{Port, Report};
-use sim::description::map::{Link, Protocol};
+use sim::description::map::{Link, Place, Protocol};
 use std::collections::BTreeSet;
 
 /// What starts without faults have shown of a system.
@@ -16,6 +16,8 @@ pub struct Seen {
     pub jobs: BTreeSet<String>,
     /// The connections of a start without load.
     pub links: Vec<Link>,
+    /// Where its programs have written.
+    pub places: Vec<Place>,
     /// What the scout of that start has found.
     pub report: Report,
     /// The user, password and database with which it has written.
@@ -123,8 +125,7 @@ impl<'a> Group<'a> {
         };
         let mut doors = Vec::from_iter(ports.iter().filter(speaks).filter(|port| roles.contains(&port.role)));
         if doors.is_empty() {
-            let is_in_front = |port: &&Port| roles.iter().any(|role| self.seen.calls(&port.role, role));
-            doors.extend(ports.iter().filter(speaks).filter(is_in_front));
+            doors.extend(ports.iter().filter(speaks).filter(|port| self.is_called_by(&port.role)));
         }
         let written =
             Vec::from_iter(doors.iter().filter(|port| port.error.is_none()).map(|port| port.number));
@@ -135,12 +136,16 @@ impl<'a> Group<'a> {
 
     /// Whether it watches the members of `other`, and takes no writes itself.
     pub(super) fn manages(&self, other: &Self) -> bool {
-        let (own, watched) = (self.roles(), other.roles());
-        own.iter().all(|role| watched.iter().any(|one| self.seen.calls(role, one)))
+        self.roles().iter().all(|role| other.is_called_by(role))
             && self.doors().iter().all(|port| port.error.is_some())
     }
 
-    /// Whether its members only copy one primary, in the protocol of a store, and no service elects a leader for them.
+    pub(super) fn is_called_by(&self, role: &str) -> bool {
+        self.roles().iter().any(|own| self.seen.calls(role, own))
+    }
+
+    /// Whether its members only copy one primary, in the protocol of a store, and no service elects a leader for them. A member
+    /// that writes to the primary does more, such as to sign up for a failover.
     pub(super) fn only_follows(&self) -> bool {
         let roles = self.roles();
         let links = Vec::from_iter(self.seen.links.iter().filter(|link| roles.contains(&link.from)));
@@ -149,7 +154,10 @@ impl<'a> Group<'a> {
                 && link.from != link.to
                 && matches!(link.protocol, Protocol::Redis | Protocol::Postgres | Protocol::Mysql)
         };
-        links.iter().all(is_copy)
+        let is_on_peer = |place: &Place| {
+            place.writer != place.store && [&place.writer, &place.store].iter().all(|it| roles.contains(it))
+        };
+        links.iter().all(is_copy) && !self.seen.places.iter().any(is_on_peer)
     }
 
     /// The port that its own clients most likely use: a published one, or else one that no peer calls.
@@ -193,5 +201,48 @@ impl Project {
         let has_client = self.given("client", overrides).is_some();
         let obstacle = group.obstacle().filter(|it| !has_client || matches!(it, Obstacle::NoWrite(..)));
         Some(Peers { roles: group.roles(), port: group.client_port(), obstacle })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Selection;
+    use serde_json::json;
+
+    const MEMBERS: &str = "services:\n  a: { command: cat }\n  b: { command: cat }\n  c: { command: cat }\n";
+
+    /// The scenario of [`MEMBERS`] and these `further` services, if the `callers` call `a`, and the `writers` write to it.
+    fn scenario(further: &str, callers: &[&str], writers: &[&str]) -> String {
+        let ports =
+            ["a", "b", "c"].map(|role| json!([role, 6666, "redis", (role != "a").then_some("READONLY")]));
+        let settings = json!({ "scout": [0, ports, ["redis", 0]] }).to_string();
+        let link = |from| json!({ "from": from, "to": "a", "port": 6666, "protocol": "redis" });
+        let place = |writer| json!({ "writer": writer, "store": "a" });
+        let seen = Seen {
+            links: serde_json::from_value(callers.iter().map(link).collect()).unwrap(),
+            places: serde_json::from_value(writers.iter().map(place).collect()).unwrap(),
+            report: Report::of(&sim::history::Fact::Discover { settings }).unwrap(),
+            ..Seen::default()
+        };
+        let folder = crate::tests::folder(&format!("{MEMBERS}{further}"), &[]);
+        let selection = Selection { tests_cluster: true, seen, ..Selection::default() };
+        let project = Project::read(folder.path(), &selection).unwrap();
+        project.scenario(folder.path()) + &project.tested.unwrap().faults()
+    }
+
+    #[test]
+    fn members_that_write_to_their_primary_do_more_than_copy_it() {
+        let lacks_failover = |writers| scenario("", &["b", "c"], writers).contains("failover = \"none\"");
+        assert!(lacks_failover(&["a"]) && !lacks_failover(&["b", "c"]));
+    }
+
+    #[test]
+    fn a_known_manager_replaces_the_primary_of_any_product_and_a_cut_parts_them() {
+        let watcher = "  watcher: { image: redis, command: redis-server /sentinel.conf --sentinel }\n";
+        let managed = scenario(watcher, &["b", "c", "watcher"], &[]);
+        assert!(managed.contains("failover = \"manager\""), "{managed}");
+        assert!(managed.contains("to = { role = \"a, b, c, watcher\" }"), "{managed}");
+        assert!(scenario(watcher, &["b", "c"], &[]).contains("failover = \"none\""));
     }
 }

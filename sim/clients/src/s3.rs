@@ -10,8 +10,8 @@ pub(super) const ABOUT: About = About { settings: &[super::settings::BUCKET], ..
 
 impl super::Operate for Connection {}
 
-/// The default region, which other servers than Amazon's accept too.
-const SCOPE: &str = "us-east-1/s3/aws4_request";
+/// The default region, which most other servers than Amazon's accept too.
+const REGION: &str = "us-east-1";
 const SKEWED: &str = "RequestTimeTooSkewed";
 
 #[derive(Debug)]
@@ -22,6 +22,7 @@ pub(super) struct Connection {
     login: Login,
     /// How far the server's clock is ahead, in seconds, if it has complained of that.
     ahead_s: i64,
+    region: String,
 }
 
 /// The body of an answer, or the error's status and its code, such as `NoSuchKey`.
@@ -35,6 +36,7 @@ impl Speak for Connection {
             bucket: settings.bucket.clone(),
             login: settings.login.clone(),
             ahead_s: 0,
+            region: REGION.to_owned(),
         })
     }
 
@@ -74,17 +76,23 @@ impl Speak for Connection {
 }
 
 impl Connection {
-    /// Sends a request for `path` in the bucket. As AWS's SDKs do, it goes by the server's clock once that has refused its time.
+    /// Sends a request for `path` in the bucket. As AWS's SDKs do, it goes by the server's region and clock once that has refused
+    /// its own.
     async fn ask(&mut self, method: &str, path: &str, body: &str) -> Result<Answer, Trouble> {
         let mut answer = self.send(method, path, body).await?;
-        if code(&answer) == SKEWED
+        let region = detail(&answer, "Region");
+        if answer.status == 400 && !region.is_empty() && region != self.region && self.is_idle() {
+            region.clone_into(&mut self.region);
+            answer = self.send(method, path, body).await?;
+        }
+        if detail(&answer, "Code") == SKEWED
             && let Ok(time) = jiff::fmt::rfc2822::parse(&answer.date)
             && self.is_idle()
         {
             self.ahead_s = time.timestamp().as_second() - now_s();
             answer = self.send(method, path, body).await?;
         }
-        let error = (answer.status, code(&answer).to_owned());
+        let error = (answer.status, detail(&answer, "Code").to_owned());
         Ok(if (200..300).contains(&answer.status) { Ok(answer.body) } else { Err(error) })
     }
 
@@ -94,7 +102,8 @@ impl Connection {
         if !self.login.password.is_empty() {
             let time = jiff::Timestamp::from_second(now_s() + self.ahead_s).unwrap_or_default();
             let time = time.strftime("%Y%m%dT%H%M%SZ").to_string();
-            self.http.settings.headers = signed(&self.login, &time, [method, &self.host, &path, body]);
+            self.http.settings.headers =
+                signed(&self.login, &self.region, &time, [method, &self.host, &path, body]);
         }
         self.http.ask(&format!("{method} {path}"), body).await
     }
@@ -104,18 +113,19 @@ fn now_s() -> i64 {
     i64::try_from(sim::time::wall_now().as_secs()).unwrap_or_default()
 }
 
-/// The code of an error.
-fn code(answer: &http::Answer) -> &str {
-    let rest = answer.body.split_once("<Code>").filter(|_| answer.status >= 300).map_or("", |(_, rest)| rest);
+/// The element `name` of an error.
+fn detail<'a>(answer: &'a http::Answer, name: &str) -> &'a str {
+    let parts = answer.body.split_once(&format!("<{name}>")).filter(|_| answer.status >= 300);
+    let rest = parts.map_or("", |(_, rest)| rest);
     rest.split('<').next().unwrap_or_default()
 }
 
 /// The headers that sign a request at `time`.
-fn signed(login: &Login, time: &str, [method, host, path, body]: [&str; 4]) -> Vec<String> {
+fn signed(login: &Login, region: &str, time: &str, [method, host, path, body]: [&str; 4]) -> Vec<String> {
     let (content, names) = (hex(&Sha256::digest(body)), "host;x-amz-content-sha256;x-amz-date");
     let headers = format!("host:{host}\nx-amz-content-sha256:{content}\nx-amz-date:{time}\n");
     let request = hex(&Sha256::digest(format!("{method}\n{path}\n\n{headers}\n{names}\n{content}")));
-    let scope = format!("{}/{SCOPE}", time.split('T').next().unwrap_or_default());
+    let scope = format!("{}/{region}/s3/aws4_request", time.split('T').next().unwrap_or_default());
     let secret = format!("AWS4{}", login.password).into_bytes();
     let key = scope.split('/').fold(secret, |key, part| hmac(&key, part.as_bytes()));
     let signature = hex(&hmac(&key, format!("AWS4-HMAC-SHA256\n{time}\n{scope}\n{request}").as_bytes()));

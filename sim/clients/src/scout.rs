@@ -270,8 +270,9 @@ async fn write_all(deployment: &Deployment, orders: &Orders, endpoints: &[Endpoi
                 failure = None;
                 break;
             };
-            // A server that has let the scout in says more than one that hasn't.
-            if failure.as_ref().is_none_or(|first| matches!(first, Trouble::Refused { .. })) {
+            // A server that has let the scout in says more than one that hasn't. The first login is the likeliest.
+            let is_refusal = |trouble: &Trouble| matches!(trouble, Trouble::Refused { .. });
+            if failure.as_ref().is_none_or(|first| is_refusal(first) && !is_refusal(&trouble)) {
                 failure = Some(trouble);
             }
         }

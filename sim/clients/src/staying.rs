@@ -3,16 +3,18 @@
 //! Users leave a node at its first timeout, so they would miss a deposed leader that still answers. These clients aren't users:
 //! their answers are judged, and their failures are no outage. Each writes only its own keys, so it hides no lost write.
 
+use super::leader::{Replica, Standing};
 use super::operations::Ask;
 use super::pool::Pool;
 use super::settings::{self, Endpoint, Settings};
-use super::{Protocol, adapter, generations, value, watched};
+use super::{Connection, Protocol, adapter, generations, value, watched};
 use futures_util::future::join;
+use sim::description::FAILOVER;
 use sim::fault::{self, Cause, Fault, Inject, Member};
 use sim::history::{Digest, Fact, Id};
 use sim::node::record;
 use sim::plan::Plan;
-use sim::stack::Deployment;
+use sim::stack::{CLUSTER, Deployment};
 use sim::time::{Instant, sleep, timeout};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -97,8 +99,11 @@ pub async fn stay(deployment: &Deployment, plan: &Plan, users: impl Future<Outpu
             return;
         }
         let start = |(number, node): (u32, &sim::plan::NodePlan)| {
+            let key = |key| deployment.program(&node.role, key).unwrap_or_default();
             let client = Arc::new(Staying {
                 number,
+                is_peer: !key(CLUSTER).is_empty()
+                    && ["", "auto", "election"].contains(&key(FAILOVER)),
                 slot: settings.keys + u64::from(number - FIRST_CLIENT),
                 endpoint: settings.targets.iter().find(|target| target.node == node.name)?.clone(),
                 pool: Pool::new(&settings, number),
@@ -180,6 +185,8 @@ struct Staying {
     /// The [slot](generations) of its keys.
     slot: u64,
     endpoint: Endpoint,
+    /// Whether its node is in a cluster that needs no operator or manager to let it take writes.
+    is_peer: bool,
     settings: Settings,
     pool: Pool,
 }
@@ -219,9 +226,10 @@ impl Staying {
         generations::to_read(&self.settings, self.slot)
     }
 
-    /// A replica of MySQL answers without saying that it is one, so only a node that users have written to is asked.
+    /// A replica of MySQL may answer without saying that it is one, so only a peer is asked, or a node that users have written to.
     fn may_ask(&self) -> bool {
         self.settings.protocol != Protocol::Mysql
+            || self.is_peer
             || KNOWN.with_borrow(|known| known.confirmed.contains_key(&self.endpoint.node))
     }
 
@@ -300,6 +308,12 @@ impl Staying {
         let Self { settings, endpoint, pool, .. } = self;
         let read = async {
             let (mut connection, id) = (pool.take(settings, endpoint).await.ok()?, self.next_id());
+            if let Connection::Mysql(peer) = &mut connection
+                && self.is_peer
+                && peer.standing().await.ok()? == Standing::Follows
+            {
+                return None;
+            }
             record(Fact::Read { id, key: key.clone(), session: false });
             let expected = watched::expected(&settings.store, &key);
             let found = connection.get(&key, settings.read_anywhere).await.ok()?;
