@@ -65,7 +65,7 @@ struct Counter {
     possible: Sums,
     confirmed: Sums,
     /// The last answer, with the least and the most that it could be. An earlier one may have been stale.
-    last: Option<(Event, i64, i128, i128)>,
+    last: Option<(Id, Event, i64, i128, i128)>,
 }
 
 #[derive(Default)]
@@ -137,7 +137,7 @@ impl Updates {
         let Some(Operation::Read { key, begun_ns, confirmed }) = self.open.remove(&id) else { return };
         if let (Fact::Sum { amount, .. }, Some(counter)) = (&event.fact, self.counters.get_mut(&key)) {
             let (least, most) = (confirmed.0 + counter.possible.1, counter.possible.0 + confirmed.1);
-            counter.last = Some((event.clone(), *amount, least, most));
+            counter.last = Some((id, event.clone(), *amount, least, most));
         }
         if let (Fact::Found { values, .. }, false) = (&event.fact, self.texts.is_empty()) {
             let place = ((event.node, id.client()), key.clone());
@@ -151,7 +151,7 @@ impl Updates {
 
     fn judge(&mut self, at_ns: u64) {
         for (key, counter) in &self.counters {
-            let Some((event, amount, least, most)) = &counter.last else { continue };
+            let Some((id, event, amount, least, most)) = &counter.last else { continue };
             self.judged += 1;
             let (shape, why) = match i128::from(*amount) {
                 amount if amount < *least => ("a counter is too low", format!("at least {least}")),
@@ -159,7 +159,7 @@ impl Updates {
                 _ => continue,
             };
             let message = format!("`{key}` is {amount}, but its updates add up to {why}");
-            self.violations.add(at_ns, shape, None, message, self.names.line(event));
+            self.violations.add(at_ns, shape, Some(*id), message, self.names.line(event));
         }
         let mut updates = 0;
         for ((key, value), Uses { set, replaced, replaced_ns }) in &self.versions {

@@ -3,8 +3,10 @@
 //! Each step is an event of the history, and no product is known here. [`words`] tells a story, and the page draws it.
 
 mod causes;
+mod counters;
 mod outage;
 mod record;
+mod replicas;
 #[cfg(test)]
 mod tests;
 mod values;
@@ -96,6 +98,15 @@ pub(crate) enum What {
         is_again: bool,
     },
     Loss(Loss),
+    /// The step's node differs from `others` in this many keys: it has `lacked` a write, and they may lack one of its `own`. The story's
+    /// faults have ended at `healed_ns`.
+    Differs {
+        others: Vec<NodeIndex>,
+        keys: usize,
+        lacked: Id,
+        own: Option<Id>,
+        healed_ns: Option<u64>,
+    },
     Fails {
         outage: Outage,
         error: String,
@@ -129,6 +140,11 @@ pub(crate) enum Found {
     Nothing,
     /// It replaces the value that the earlier update has replaced.
     SameValue,
+    /// A counter has this `amount`, which is beyond the least or the most that its additions allow.
+    Sum {
+        amount: i64,
+        bound: i64,
+    },
 }
 
 /// What a position is to the message of the story.
@@ -229,9 +245,7 @@ impl Story {
 impl Step {
     fn answer(operation: &Operation, result: Found, record: &Record) -> Self {
         let (at_ns, node) = (operation.ended_ns.unwrap_or(operation.sent_ns), operation.server);
-        let is_cut_off = node.is_some_and(|node| {
-            record.faults.iter().any(|hit| hit.overlaps(at_ns, at_ns) && hit.is_cut && hit.isolates(node))
-        });
+        let is_cut_off = record.is_cut_off(operation);
         Self { at_ns, node, what: What::Answers { operation: operation.clone(), is_cut_off, result } }
     }
 

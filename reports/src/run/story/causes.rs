@@ -91,7 +91,12 @@ impl Gap<'_> {
             let hits_other = hit.disables && other.is_some_and(|other| hit.nodes.contains(&other));
             hit.takes_data || self.hits_first(hit) || is_between || hits_other
         };
-        let near = Vec::from_iter(timely.clone().filter(is_near));
+        // A fault of links takes nothing from a server. It loses only what is still on its way, or what a deposed leader has.
+        let is_harmless = |hit: &&Hit| {
+            let is_late = self.is_lost && hit.sides.is_some() && hit.from_ns > from_ns + DIRECTLY_NS;
+            is_late && self.takeover(record, hit).is_none()
+        };
+        let near = Vec::from_iter(timely.clone().filter(is_near).filter(|hit| !is_harmless(hit)));
         // The server that answers may keep its data on another.
         if near.is_empty() && cover.is_none() { timely.filter(|hit| hit.disables).collect() } else { near }
     }

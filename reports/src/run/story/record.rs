@@ -24,6 +24,13 @@ pub(crate) enum Kind {
     Read {
         values: Vec<Digest>,
     },
+    /// An addition to a counter, whose amount is 0 if it has surely failed, and a read of one.
+    Add {
+        amount: i64,
+    },
+    Count {
+        amount: i64,
+    },
     Publish,
     /// A request of a service that records its steps.
     Request,
@@ -46,11 +53,11 @@ pub(crate) struct Operation {
 
 impl Operation {
     pub(crate) fn is_read(&self) -> bool {
-        matches!(self.kind, Kind::Read { .. })
+        matches!(self.kind, Kind::Read { .. } | Kind::Count { .. })
     }
 
     pub(super) fn is_write(&self) -> bool {
-        matches!(self.kind, Kind::Write { .. } | Kind::Publish)
+        matches!(self.kind, Kind::Write { .. } | Kind::Add { .. } | Kind::Publish)
     }
 
     /// Whether it is a read that has found what `write` wrote.
@@ -166,6 +173,9 @@ pub(crate) struct Record {
     /// The requests that a service has done or set aside.
     pub(super) done: BTreeSet<Id>,
     pub(super) misses: Vec<Miss>,
+    /// What each replica has in the end, and when that was read.
+    pub(super) holds: BTreeMap<NodeIndex, BTreeMap<String, Vec<Digest>>>,
+    pub(super) held_ns: u64,
     pub(super) messages: Confirmations,
     pub(super) about_messages: Vec<Event>,
     pub(super) requests: Requests,
@@ -207,6 +217,8 @@ impl Record {
             copies: BTreeMap::new(),
             done: BTreeSet::new(),
             misses: Vec::new(),
+            holds: BTreeMap::new(),
+            held_ns: 0,
             messages: Confirmations::default(),
             about_messages: Vec::new(),
             requests: Requests::new(plan),
@@ -241,6 +253,13 @@ impl Record {
     /// The operations that have succeeded.
     pub(crate) fn answered(&self) -> impl DoubleEndedIterator<Item = &Operation> + Clone {
         self.operations.iter().filter(|one| one.ended_ns.is_some())
+    }
+
+    /// Whether the server of `operation` is cut off when that ends.
+    pub(super) fn is_cut_off(&self, operation: &Operation) -> bool {
+        let at_ns = operation.ended_ns.unwrap_or(operation.sent_ns);
+        let mut cuts = self.faults.iter().filter(|hit| hit.is_cut && hit.overlaps(at_ns, at_ns));
+        operation.server.is_some_and(|node| cuts.any(|hit| hit.isolates(node)))
     }
 
     /// The confirmations whose server the history names.
@@ -314,6 +333,9 @@ impl Reader<'_> {
             Fact::Read { id, key, .. } => {
                 self.begin(event, *id, key, Kind::Read { values: Vec::new() }, named)
             }
+            Fact::Add { id, key, amount } => {
+                self.begin(event, *id, key, Kind::Add { amount: *amount }, named)
+            }
             Fact::Publish { id, queue } => self.begin(event, *id, queue, Kind::Publish, named),
             Fact::Submit { id, .. } if !self.record.is_programs => {
                 self.begin(event, *id, "", Kind::Request, None)
@@ -339,10 +361,10 @@ impl Reader<'_> {
             }
             Fact::Stat { .. } | Fact::Value { .. } => self.last_named = named.map(|server| (place, server)),
             Fact::Found { id, values } => {
-                if let Some(read) = self.end(event, *id, named) {
-                    read.kind = Kind::Read { values: values.clone() };
-                }
+                self.answer(event, *id, named, Kind::Read { values: values.clone() })
             }
+            Fact::Sum { id, amount } => self.answer(event, *id, named, Kind::Count { amount: *amount }),
+            Fact::NotWritten { id } => self.refuse(*id),
             Fact::Written { id } | Fact::Confirm { id } => _ = self.end(event, *id, named),
             Fact::Acknowledge { id } if !self.record.is_programs => _ = self.end(event, *id, None),
             // An operation that has its own number ends together with the request that it is a part of.
@@ -385,6 +407,19 @@ impl Reader<'_> {
         Some(operation)
     }
 
+    fn answer(&mut self, event: &Event, id: Id, named: Option<NodeIndex>, kind: Kind) {
+        if let Some(read) = self.end(event, id, named) {
+            read.kind = kind;
+        }
+    }
+
+    fn refuse(&mut self, id: Id) {
+        let Record { operations, by_id, .. } = &mut self.record;
+        if let Some(Kind::Add { amount }) = by_id.get(&id).map(|index| &mut operations[*index].kind) {
+            *amount = 0;
+        }
+    }
+
     fn note_copy(&mut self, event: &Event) {
         let (at_ns, own) = (event.at_ns, Some(event.node));
         match &event.fact {
@@ -412,6 +447,10 @@ impl Reader<'_> {
             Fact::Finish { id, position, .. } => {
                 self.record.done.insert(*id);
                 self.add_copy(*id, Copy { at_ns, node: own, position: *position, is_done: true });
+            }
+            Fact::Hold { key, values } => {
+                self.record.holds.entry(event.node).or_default().insert(key.clone(), values.clone());
+                self.record.held_ns = at_ns;
             }
             Fact::Quarantine { id, .. } => _ = self.record.done.insert(*id),
             _ => {}

@@ -130,6 +130,17 @@ fn of_two_faults_that_can_have_taken_a_write_none_is_blamed_until_a_read_comes_b
 }
 
 #[test]
+fn a_cut_long_after_a_write_is_not_blamed_for_its_loss_unless_it_deposes_the_leader() {
+    let blamed = |second, leaders: &str| {
+        let history = [write(second, 1, "db-1"), leaders.to_owned(), fault(0, [10, 20], "0,1,2"), held("")];
+        story(store::LAW, &[cut("db-1")], &history).unwrap().0.faults()
+    };
+    assert!(blamed(2, "").is_empty());
+    assert_eq!(blamed(9, ""), [0]);
+    assert_eq!(blamed(2, "1s db-1 lead group=0 ballot=1\n12s db-3 lead group=0 ballot=2\n"), [0]);
+}
+
+#[test]
 fn a_stale_read_names_the_server_that_answered_it() {
     let history = [
         write(2, 1, "db-1"),
@@ -172,6 +183,89 @@ fn two_updates_of_one_value_are_told_with_their_sides() {
     let sentences = told(updates::LAW, &[cut("db-1")], &history);
     assert_eq!(sentences[1], "At 11.001s, db-1, while it is cut off, confirms update 0.2 of `k`.");
     assert_eq!(sentences[2], "At 25.001s, db-1 confirms update 0.3 of `k`, which replaces the same value.");
+}
+
+#[test]
+fn a_replica_that_never_catches_up_is_told_with_the_first_write_that_it_lacks() {
+    let history = [
+        write(2, 1, "db-1"),
+        fault(0, [10, 20], "0,1,2"),
+        write(11, 2, "db-2"),
+        write(25, 3, "db-2"),
+        held("a3").replace("db-1 hold key=k values=a3", "db-1 hold key=k values=a1"),
+    ];
+    let sentences = [
+        "At 10s, db-1 is cut off from db-2 and db-3.",
+        "At 11.001s, db-2 confirms write 0.2 of `k`.",
+        "At 31s, 11s after the fault's end, db-1 still differs from db-2 and db-3 in 1 key: it lacks write 0.2.",
+    ];
+    assert_eq!(told(store::LAW, &[cut("db-1")], &history), sentences);
+    let own = operation(12, 4, "db-1", ["write ID key=own value=b over=0", "written ID"]);
+    let holds =
+        "31s db-1 hold key=own values=b\n31s db-2 hold key=own values=\n31s db-3 hold key=own values=\n";
+    let split = told(store::LAW, &[cut("db-1")], &[history.concat(), own, holds.to_owned()]);
+    assert_eq!(split[2], "At 12.001s, db-1, while it is cut off, confirms write 0.4 of `own`.");
+    assert!(split[3].ends_with("2 keys: it lacks write 0.2, and only it has write 0.4."), "{split:?}");
+}
+
+#[test]
+fn replicas_may_differ_in_a_write_that_none_has_confirmed() {
+    let open = "11s client-1 write id=0.2 key=k value=a2 over=0\n".to_owned();
+    let end = held("a2").replace("db-3 hold key=k values=a2", "db-3 hold key=k values=a1");
+    let sentences =
+        told(store::LAW, &[cut("db-1")], &[write(2, 1, "db-1"), fault(0, [10, 20], "0,1,2"), open, end]);
+    assert_eq!(sentences[1], "At 11s, a server gets write 0.2 of `k`, and doesn't confirm it.");
+    assert!(sentences[0].contains("db-1 is cut off") && sentences[2].contains("db-3 still differs"));
+}
+
+fn add(second: u32, number: u32, server: &str) -> String {
+    operation(second, number, server, [&format!("add ID key=c amount={number}"), "written ID"])
+}
+
+fn count(second: u32, number: u32, server: &str, amount: i64) -> String {
+    operation(second, number, server, ["read ID key=c session=false", &format!("sum ID amount={amount}")])
+}
+
+#[test]
+fn a_low_counter_is_blamed_on_the_cut_after_which_it_stays_wrong() {
+    let history = [
+        fault(0, [2, 5], "0,1,2"),
+        add(3, 1, "db-3"),
+        count(4, 11, "db-2", 0),
+        count(6, 12, "db-2", 1),
+        fault(1, [10, 20], "0,1,2"),
+        add(11, 2, "db-1"),
+        count(12, 13, "db-1", 3),
+        add(13, 4, "db-2"),
+        count(21, 14, "db-2", 5),
+        count(25, 15, "db-1", 5),
+    ];
+    let sentences = [
+        "At 10s, db-1 is cut off from db-2 and db-3.",
+        "At 11.001s, db-1, while it is cut off, confirms addition 0.2 to `c`.",
+        "At 21.001s, db-2 answers read 0.14 of `c` with 5, but the confirmed additions come to 7.",
+    ];
+    assert_eq!(told(updates::LAW, &[cut("db-3"), cut("db-1")], &history), sentences);
+}
+
+#[test]
+fn a_high_counter_follows_the_addition_that_was_under_way_in_a_fault() {
+    let slow = add(9, 2, "db-1").replace("9.001s", "12s");
+    let refused = "13s client-1 add id=0.4 key=c amount=4\n13s client-1 not-written id=0.4\n".to_owned();
+    let history = [
+        add(2, 1, "db-1"),
+        slow,
+        fault(0, [10, 11], "0"),
+        refused,
+        add(14, 3, "db-1"),
+        count(21, 9, "db-1", 8),
+    ];
+    let sentences = [
+        "At 10s, db-1 is killed.",
+        "At 12s, db-1 confirms addition 0.2 to `c`.",
+        "At 21.001s, db-1 answers read 0.9 of `c` with 8, but all additions come to only 6.",
+    ];
+    assert_eq!(told(updates::LAW, &[crash("db-1")], &history), sentences);
 }
 
 #[test]

@@ -5,11 +5,11 @@ use super::record::{Copy, Kind, Operation, Record};
 use super::{Found, Harm, Loss, Place, Step, TAKEOVER_NS, What};
 use crate::run::loss::{Said, Trail};
 use invariants::store::{Fate, Miss};
-use invariants::{delivery, linearizable, updates};
+use invariants::{delivery, linearizable, store, updates};
 use scenarios::store::Broken;
 use sim::history::{Fact, NodeIndex};
 
-type Told = (Harm, Vec<Step>);
+pub(super) type Told = (Harm, Vec<Step>);
 
 /// Maximum number of values whose stories are compared.
 const TRIED_MOST: usize = 20;
@@ -17,10 +17,14 @@ const TRIED_MOST: usize = 20;
 /// The story of one of the requests that `broken` names.
 pub(super) fn of(record: &Record, broken: &Broken) -> Option<Told> {
     let law = broken.invariant.as_str();
+    if law == store::LAW.name && broken.ids.is_empty() && record.is_programs {
+        return super::replicas::of(record);
+    }
     let told = |named: &Operation| match named.kind {
         Kind::Publish | Kind::Request if law == delivery::LAW.name => doubled(record, named)
             .or_else(|| lost_message(record, named))
             .or_else(|| lost_request(record, named)),
+        Kind::Count { .. } => super::counters::of(record, named),
         _ if law == updates::LAW.name => conflict(record, named),
         _ if law == linearizable::LAW.name => {
             let on_key = |miss: &&Miss| miss.write.key == named.key && read_of(record, miss).is_some();
@@ -33,7 +37,7 @@ pub(super) fn of(record: &Record, broken: &Broken) -> Option<Told> {
 }
 
 /// The first that has a cause, or else the first.
-fn best(all: impl Iterator<Item = Told>) -> Option<Told> {
+pub(super) fn best(all: impl Iterator<Item = Told>) -> Option<Told> {
     let has_cause = |(_, steps): &Told| steps.iter().any(|step| matches!(step.what, What::Fault(_)));
     let mut all = all.take(TRIED_MOST);
     let first = all.next()?;

@@ -43,19 +43,7 @@ pub(crate) fn sentence(step: &Step, plan: &Plan) -> String {
         What::Push { version } => format!("At {at}, the config push of version {version} reaches {who}"),
         What::Poison { request } => format!("At {at}, a client sends the poison `{}`", quote(request)),
         What::Exits { others, times, why } => {
-            let more = match (others, times) {
-                (0, 1) => String::new(),
-                (0, _) => format!(" ({times} times in all)"),
-                _ => format!(
-                    ", and so {} {}",
-                    if *others == 1 { "does" } else { "do" },
-                    counted(*others, "other")
-                ),
-            };
-            let verb = if why.is_some() { "exits by itself" } else { "aborts" };
-            let why =
-                why.as_ref().map(|why| format!(": {}", quote(why).trim_end_matches('.'))).unwrap_or_default();
-            format!("At {at}, {who} {verb}{more}{why}")
+            format!("At {at}, {who} {}", exit(*others, *times, why.as_deref()))
         }
         What::TakesOver(Proof::Leads) => format!("By {at}, {who} has taken over as leader"),
         What::TakesOver(Proof::Answers(old)) => {
@@ -85,6 +73,16 @@ pub(crate) fn sentence(step: &Step, plan: &Plan) -> String {
         }
         What::Loss(loss) if loss.is_back => format!("At {at}, {who} is back, but {}", end(loss)),
         What::Loss(loss) => capital(&end(loss)),
+        What::Differs { others, keys, healed_ns, lacked, own } => {
+            let since =
+                healed_ns.map(|at_ns| format!(" {} after the fault's end,", readable(step.at_ns - at_ns)));
+            let others = listed(&Vec::from_iter(others.iter().map(|node| name(plan, *node).to_owned())));
+            let (since, keys) = (since.unwrap_or_default(), counted(*keys, "key"));
+            let own = own.map(|id| format!(", and only it has write {id}")).unwrap_or_default();
+            format!(
+                "At {at},{since} {who} still differs from {others} in {keys}: it lacks write {lacked}{own}"
+            )
+        }
         What::Fails { outage, error } => {
             let why =
                 if error.is_empty() { String::new() } else { format!(", most with `{}`", quote(error)) };
@@ -109,12 +107,16 @@ pub(crate) fn label(step: &Step, plan: &Plan) -> String {
             format!("older value of {}", operation.key)
         }
         What::Answers { operation, result: Found::Nothing, .. } => format!("no value of {}", operation.key),
+        What::Answers { operation, result: Found::Sum { amount, bound }, .. } => {
+            format!("{} is {amount}, not {bound}", operation.key)
+        }
         What::Answers { operation, .. } if operation.is_read() => format!("answers {}", noun(operation)),
         What::Answers { operation, .. } => format!("confirms {}", noun(operation)),
         What::Position { position, of, .. } => format!("{of} at position {position}"),
         What::Applies { id, is_again, .. } => format!("{id}{}", if *is_again { " again" } else { "" }),
         What::Loss(loss) if loss.is_back => format!("is back; {} lost", loss.lost.max(1)),
         What::Loss(loss) => format!("{} lost", loss.lost.max(1)),
+        What::Differs { .. } => "still differs".to_owned(),
         What::Fails { .. } => "requests fail".to_owned(),
         What::Ends { is_over, .. } => if *is_over { "served again" } else { "still failing" }.to_owned(),
     }
@@ -167,12 +169,25 @@ fn fault(hit: &Hit, plan: &Plan) -> String {
     }
 }
 
+fn exit(others: usize, times: usize, why: Option<&str>) -> String {
+    let more = match (others, times) {
+        (0, 1) => String::new(),
+        (0, _) => format!(" ({times} times in all)"),
+        _ => format!(", and so {} {}", if others == 1 { "does" } else { "do" }, counted(others, "other")),
+    };
+    match why {
+        Some(why) => format!("exits by itself{more}: {}", quote(why).trim_end_matches('.')),
+        None => format!("aborts{more}"),
+    }
+}
+
 fn noun(operation: &Operation) -> String {
     let word = match operation.kind {
         Kind::Write { value: None, .. } => "deletion",
         Kind::Write { expected: Some(_), .. } => "update",
         Kind::Write { .. } => "write",
-        Kind::Read { .. } => "read",
+        Kind::Add { .. } => "addition",
+        Kind::Read { .. } | Kind::Count { .. } => "read",
         Kind::Publish => "message",
         Kind::Request | Kind::Other(_) => "request",
     };
@@ -180,7 +195,8 @@ fn noun(operation: &Operation) -> String {
 }
 
 fn answer(operation: &Operation, result: Found) -> String {
-    let key = if operation.key.is_empty() { String::new() } else { format!(" of `{}`", operation.key) };
+    let link = if matches!(operation.kind, Kind::Add { .. }) { "to" } else { "of" };
+    let key = if operation.key.is_empty() { String::new() } else { format!(" {link} `{}`", operation.key) };
     let what = format!("{}{key}", noun(operation));
     match (&operation.kind, result) {
         (Kind::Other(request), _) => format!("gets {what}: {}", quote(request)),
@@ -189,7 +205,13 @@ fn answer(operation: &Operation, result: Found) -> String {
         (_, Found::Older(id)) => format!("answers {what} with the older value of write {id}"),
         (_, Found::Nothing) => format!("answers {what} with no value"),
         (_, Found::SameValue) => format!("confirms {what}, which replaces the same value"),
-        (Kind::Read { .. }, Found::Done) => format!("answers {what}"),
+        (_, Found::Sum { amount, bound }) if amount < bound => {
+            format!("answers {what} with {amount}, but the confirmed additions come to {bound}")
+        }
+        (_, Found::Sum { amount, bound }) => {
+            format!("answers {what} with {amount}, but all additions come to only {bound}")
+        }
+        (Kind::Read { .. } | Kind::Count { .. }, Found::Done) => format!("answers {what}"),
         (Kind::Request, Found::Done) => format!("has accepted {what}, and its client is told so"),
         (_, Found::Done) => format!("confirms {what}"),
     }
