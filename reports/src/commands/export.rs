@@ -4,6 +4,7 @@
 mod report;
 mod script;
 mod talks;
+mod writes;
 
 use crate::cli::ExportArgs;
 use crate::exit::Exit;
@@ -61,7 +62,7 @@ pub(crate) fn export(program: &Program, arguments: &ExportArgs) -> Result<Exit> 
         script::start_ns(&run, arguments.from.or_else(|| cause_ns.max(script::after_aimed_kill_ns(&run))));
     let (servers, talks) = repeat(program, &run, from_ns)?;
     let script =
-        Script::of(&run, (broken, comparison.as_ref(), &happened), (from_ns, &blamed), &servers, &talks);
+        Script::of(&run, (&violations, comparison.as_ref(), &happened), (from_ns, &blamed), &servers, &talks);
     let folder = &arguments.folder;
     for server in &servers {
         warn_of_copies(run.node(server.index), &server.program);
@@ -165,23 +166,18 @@ fn repeat(program: &Program, run: &PastRun, from_ns: u64) -> Result<(Vec<Server>
     if !witness.finish(run, u64::MAX).is_same {
         bail!("{DIFFERS}");
     }
-    let servers = std::mem::take(&mut *lock(&servers));
+    let (mut servers, talks) = (std::mem::take(&mut *lock(&servers)), std::mem::take(&mut *lock(&talks)));
+    servers.retain(|server| !talks.clients.contains(&server.index));
     if let Some(server) = servers.iter().find(|server| server.program.root.is_some()) {
         bail!(
             "{} runs from an image, and the script can only start programs of the host",
             run.node(server.index)
         );
     }
-    if let Some(server) = servers.iter().find(|server| server.program.user.is_some_and(|user| user != 0)) {
-        bail!(
-            "{} has its own `user`, and the script can only start programs as root",
-            run.node(server.index)
-        );
-    }
     if servers.is_empty() {
         bail!("no program has started by {}: name a later time with `--from`", moment(from_ns));
     }
-    Ok((servers, std::mem::take(&mut *lock(&talks))))
+    Ok((servers, talks))
 }
 
 /// Runs the script once. Returns whether it has seen a sign of the failure.

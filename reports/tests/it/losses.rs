@@ -425,6 +425,25 @@ fn the_suspects_of_a_failover_follow_its_story() {
 }
 
 #[test]
+#[ignore = "slow: it runs a real cluster"]
+fn real_servers_lose_a_write_in_the_partition_of_an_export_and_none_without_it() {
+    needs_programs!();
+    let needs = "PATH=$PATH:/usr/sbin unshare -rnm ip link add name one type veth";
+    if !Command::new("sh").args(["-c", needs]).output().unwrap().status.success() {
+        return skip(format_args!("there are no network namespaces"));
+    }
+    let Some((folder, _)) = failover() else { return };
+    let sign = "was confirmed, and in the end no server has it";
+    has(&folder.says("export latest bug --try"), &["FAILS with real processes too", sign]);
+    let path = folder.0.path().join("bug/steps.json");
+    let mut script: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+    script["steps"].as_array_mut().unwrap().retain(|step| step["do"] != "cut");
+    std::fs::write(&path, script.to_string()).unwrap();
+    let output = Command::new("python3").arg(path.with_file_name("reproduce.py")).output().unwrap();
+    has(&String::from_utf8_lossy(&output.stdout), &["The failure didn't show"]);
+}
+
+#[test]
 #[ignore = "slow: it repeats a cluster's run"]
 fn an_export_has_the_partition_of_its_story_or_calls_it_simulated() {
     needs_programs!();

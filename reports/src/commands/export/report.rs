@@ -1,6 +1,7 @@
 //! The `README.md` of an export, which is written for a reader who doesn't know hogwash.
 
 use super::script::{Action, Script, Signs};
+use super::writes::Harm;
 use crate::forms::analysis;
 use crate::run::past::PastRun;
 use crate::run::twin;
@@ -70,10 +71,14 @@ pub(super) fn markdown(
     text
 }
 
-fn signs(Signs { exit, values, line }: &Signs) -> String {
+fn signs(Signs { exit, values, harm, line }: &Signs) -> String {
     let all = [
         exit.then(|| "a server ends by itself".to_owned()),
         values.then(|| "the servers return the same values as in the simulation".to_owned()),
+        harm.map(|harm| match harm {
+            Harm::Lost => "no server has a write that one has confirmed".to_owned(),
+            Harm::Stale => "a read returns a value that a confirmed write has replaced".to_owned(),
+        }),
         line.as_ref().map(|[line, _]| format!("a server logs a line like {}", code(line))),
     ];
     match &Vec::from_iter(all.into_iter().flatten())[..] {

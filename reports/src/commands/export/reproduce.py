@@ -7,9 +7,11 @@ It exits with 1 if the failure shows, with 0 if it doesn't, with 2 if it can't r
 from __future__ import annotations
 
 import base64
+import collections
 import contextlib
 import ctypes
 import json
+import math
 import os
 import queue
 import re
@@ -31,6 +33,8 @@ NODES: dict[str, dict[str, Any]] = {node["name"]: node for node in SCRIPT["nodes
 CLIENT = "10.0.255.254"
 # Real servers may be slower than simulated ones, so the steps wait for them. These times are in seconds.
 START, ELECTION, ANSWER = 60, 8, 10
+# The rest of an answer follows within this time.
+REST = 0.05
 # The final reads may be repeated for minutes. After this time they come ten times as fast.
 WAIT_MOST = 45
 # Each value that the clients write names its request.
@@ -81,10 +85,15 @@ def become(name: str) -> None:
     (RUN / name / "run").mkdir(exist_ok=True)
     if (RUN / name / "dev/shm").is_dir():
         checked(LIBC.mount(b"tmpfs", bytes(RUN / name / "dev/shm"), b"tmpfs", 0, None), "/dev/shm")
-    socket.sethostname(name)
+    socket.sethostname(node["hostname"])
+    user, group = node["user"]
+    if user:
+        checked(LIBC.unshare(0x10000000), "a user of its own")  # CLONE_NEWUSER
+        for file, text in (("setgroups", "deny"), ("uid_map", f"{user} 0 1"), ("gid_map", f"{group} 0 1")):
+            Path("/proc/self", file).write_text(text)
     os.chroot(RUN / name)
     os.chdir(node["folder"])
-    environment = {"HOME": "/root", "HOSTNAME": name, **node["environment"], "PATH": os.environ["PATH"]}
+    environment = {"HOME": "/root", "HOSTNAME": node["hostname"], **node["environment"], "PATH": os.environ["PATH"]}
     os.execvpe(node["command"][0], node["command"], environment)
 
 
@@ -99,7 +108,7 @@ class Server:
         self.is_signalled = self.is_paused = self.has_ended = False
         shutil.copytree(HERE / "nodes" / name, RUN / name, symlinks=True)
         (RUN / name / "etc").mkdir(exist_ok=True)
-        hosts = "".join(f"{node['address']} {other}\n" for other, node in NODES.items())
+        hosts = "".join(f"{node['address']} {other} {' '.join(node['aliases'])}\n" for other, node in NODES.items())
         (RUN / name / "etc/hosts").unlink(missing_ok=True)
         (RUN / name / "etc/hosts").write_text(f"127.0.0.1 localhost\n{hosts}")
         # This process keeps the node's network while its server is down, and ends with the script.
@@ -156,6 +165,9 @@ class Connection(threading.Thread):
         self.steps: queue.Queue[dict[str, Any] | None] = queue.Queue()
         self.expected, self.heard = b"", b""
         self.has_answer = threading.Event()
+        # The step that the next bytes answer. After a missing answer, that is unknown for good.
+        self.asked: dict[str, Any] = {}
+        self.is_in_step = True
         self.start()
 
     def connect(self) -> socket.socket:
@@ -172,20 +184,27 @@ class Connection(threading.Thread):
             line.settimeout(None)
             threading.Thread(target=self.listen, args=(line,), daemon=True).start()
             while step := self.steps.get():
+                step["sent"], self.asked = time.monotonic(), step if self.is_in_step else {}
                 if step["bytes"]:
                     self.has_answer.clear()
                     line.sendall(step["bytes"].encode("latin-1"))
                 if step["answer"]:
-                    self.has_answer.wait(ANSWER)
+                    self.await_answer(step)
                 step["is_made"].set()
             # The rest of a long answer.
             time.sleep(0.5)
             line.shutdown(socket.SHUT_RDWR)
 
+    def await_answer(self, step: dict[str, Any]) -> None:
+        self.is_in_step &= self.has_answer.wait(ANSWER)
+        while 0 < len(step.get("heard", "")) < len(step["answer"]) and step["ended"] + REST > time.monotonic():
+            time.sleep(REST / 10)
+
     def listen(self, line: socket.socket) -> None:
         with contextlib.suppress(OSError):
             while data := line.recv(65536):
                 self.heard += data
+                self.asked.update(heard=self.asked.get("heard", "") + data.decode("latin-1"), ended=time.monotonic())
                 self.has_answer.set()
         self.has_answer.set()
 
@@ -244,6 +263,65 @@ def have_same_values(connections: list[Connection]) -> bool:
     return bool(known) and known == wanted and 20 * silent <= len(connections)
 
 
+def values_in(step: dict[str, Any], part: str) -> list[str]:
+    return values(step.get(part, "").encode("latin-1"))
+
+
+def form(answer: str) -> tuple[str, str]:
+    """What tells one kind of answer from another: its first line, and its last one without numbers."""
+    lines = answer.split("\n")
+    return lines[0], re.sub(r"\d+", "", lines[-1])
+
+
+def write_times(sends: list[dict[str, Any]]) -> dict[str, tuple[float, float, float]]:
+    """For each write: when it was first sent, first confirmed, and surely over. A confirmation looks as the simulation's do."""
+    attempts: dict[str, list[dict[str, Any]]] = {request: [] for request in SCRIPT["writes"]}
+    for step in sends:
+        for request in values_in(step, "bytes"):
+            attempts.get(request, []).append(step)
+    lasts = [steps[-1] for request, steps in attempts.items() if steps and SCRIPT["writes"][request]["is_confirmed"]]
+    forms = {form(step["answer"]) for step in lasts if step["answer"]}
+    times = {}
+    for request, steps in attempts.items():
+        made = [step for step in steps if "sent" in step and len(values_in(step, "bytes")) == 1]
+        ends = [step["ended"] if "heard" in step and form(step["heard"]) in forms else math.inf for step in made]
+        if made:
+            times[request] = (min(step["sent"] for step in made), min(ends), max(ends))
+        elif SCRIPT["writes"][request]["is_earlier"]:
+            times[request] = (-math.inf, math.inf, -math.inf)
+    return times
+
+
+def harms() -> list[str]:
+    """The confirmed writes that the real answers lack."""
+    steps, writes = SCRIPT["steps"], SCRIPT["writes"]
+    settled = next((step["at"] for step in steps if step["do"] == "settle"), math.inf)
+    sends = [step for step in steps if step["do"] == "send"]
+    times, found = write_times(sends), []
+    reads = [(step, values_in(step, "heard")) for step in sends if not values_in(step, "bytes")]
+    kept = {request for step, got in reads if step["at"] > settled for request in got}
+    by_word = collections.defaultdict(list)
+    for step, got in reads:
+        for word in set(re.findall(r"[A-Za-z0-9-]+", step["bytes"])):
+            by_word[word].append((step, got))
+    for request, (sent, confirmed, _) in times.items():
+        if confirmed == math.inf:
+            continue
+        key = writes[request]["key"]
+        older = {other for other, (_, _, over) in times.items() if writes[other]["key"] == key and over < sent}
+        later = [(step, got) for step, got in by_word[key] if step.get("sent", math.inf) > confirmed]
+        # Of each server only its last answer counts, and only if it is the same kind of answer as in the simulation.
+        last = {step["node"]: (step, got) for step, got in later if step["at"] > settled and step["answer"]}.values()
+        is_answered = all(step.get("heard", "").split("\n")[0] == form(step["answer"])[0] for step, _ in last)
+        left = {other for _, got in last for other in got}
+        if last and is_answered and request not in kept and (left <= older if left else not writes[request]["may_vanish"]):
+            found.append(f"write {request} of {key} was confirmed, and in the end no server has it")
+        stale = [step for step, got in later if step["at"] < settled and got and set(got) <= older]
+        if stale and SCRIPT["signs"]["harm"] == "stale":
+            found.append(f"write {request} of {key} was confirmed, and {stale[0]['node']} then answers with an older value")
+    return found
+
+
 def signs_shown(servers: dict[str, Server], connections: dict[int, Connection]) -> list[str]:
     shown, signs = [], SCRIPT["signs"]
     if signs["exit"]:
@@ -257,6 +335,7 @@ def signs_shown(servers: dict[str, Server], connections: dict[int, Connection]) 
                 break
     if signs["values"] and have_same_values(list(connections.values())):
         shown.append("the servers have returned the same values as in the failing run")
+    shown += harms()[:3] if signs["harm"] else []
     with (RUN / "answers.txt").open("w") as file:
         for number, one in connections.items():
             file.write(f"connection {number} to {one.node}\n  simulated: {one.expected!r}\n  real: {one.heard!r}\n")

@@ -2,6 +2,7 @@
 
 use super::Server;
 use super::talks::{Talks, Turn};
+use super::writes::{self, Harm, Write};
 use crate::run::happened::Happened;
 use crate::run::past::PastRun;
 use crate::run::story;
@@ -12,12 +13,15 @@ use scenarios::twin::Comparison;
 use serde::Serialize;
 use sim::fault::{Cause, Group, Inject, Leaders};
 use sim::history::{Down, Event, Fact, NodeIndex};
+use sim::plan::NodePlan;
 use std::collections::BTreeMap;
 
 #[derive(Serialize)]
 pub(super) struct Script {
     pub(super) nodes: Vec<Node>,
     pub(super) signs: Signs,
+    /// By request, the writes from which the script tells a [`Harm`].
+    writes: BTreeMap<String, Write>,
     /// The faults that real processes can't be given, in words.
     pub(super) left_out: Vec<String>,
     /// The earlier faults that may have made the failure, in words. Real processes only get the files that those have left.
@@ -31,10 +35,15 @@ pub(super) struct Script {
 #[derive(Serialize)]
 pub(super) struct Node {
     pub(super) name: String,
+    hostname: String,
+    /// The further names by which others reach it.
+    aliases: Vec<String>,
     address: String,
     pub(super) command: Vec<String>,
     environment: BTreeMap<String, String>,
     folder: String,
+    /// The numbers of its user and group.
+    user: [u32; 2],
     port: Option<u16>,
     is_up: bool,
 }
@@ -46,6 +55,8 @@ pub(super) struct Signs {
     pub(super) exit: bool,
     /// Whether each connection gets the values that it got in the run.
     pub(super) values: bool,
+    /// What the script looks for in the real answers themselves.
+    pub(super) harm: Option<Harm>,
     /// The worst line that only the failing run logs, and its words without digits.
     pub(super) line: Option<[String; 2]>,
 }
@@ -166,23 +177,40 @@ fn text(bytes: &[u8]) -> String {
     bytes.iter().copied().map(char::from).collect()
 }
 
-impl Script {
-    pub(super) fn of(
-        run: &PastRun,
-        (broken, comparison, happened): (&Broken, Option<&Comparison>, &Happened),
-        (from_ns, blamed): (u64, &[usize]),
-        servers: &[Server],
-        talks: &Talks,
-    ) -> Self {
-        let node = |Server { index, address, program, is_up, .. }: &Server| Node {
-            name: run.node(*index).to_owned(),
+impl Node {
+    fn of(run: &PastRun, Server { index, address, program, is_up, .. }: &Server, talks: &Talks) -> Self {
+        let NodePlan { name, role, .. } = &run.plan.nodes[index.0 as usize];
+        let own = run
+            .plan
+            .settings
+            .get(&format!("{role}.aliases"))
+            .into_iter()
+            .flat_map(|all| all.split_whitespace());
+        let own = own.map(|alias| sim::text::fill_placeholders(alias, name));
+        Self {
+            name: name.clone(),
+            hostname: program.hostname.as_ref().unwrap_or(name).clone(),
+            aliases: own.chain([role.clone()]).chain(program.hostname.clone()).collect(),
             address: address.to_string(),
             command: program.command.clone(),
             environment: program.environment.clone(),
             folder: program.folder.clone().unwrap_or_else(|| "/".to_owned()),
+            user: [program.user, program.group.or(program.user)].map(Option::unwrap_or_default),
             port: talks.port(*index),
             is_up: *is_up,
-        };
+        }
+    }
+}
+
+impl Script {
+    pub(super) fn of(
+        run: &PastRun,
+        (violations, comparison, happened): (&[Broken], Option<&Comparison>, &Happened),
+        (from_ns, blamed): (u64, &[usize]),
+        servers: &[Server],
+        talks: &Talks,
+    ) -> Self {
+        let broken = &violations[0];
         let is_own = |pattern: &String| {
             comparison.iter().flat_map(|twin| &twin.logged).any(|one| one.pattern == *pattern)
         };
@@ -196,15 +224,18 @@ impl Script {
                     .contains(&&*broken.invariant)
                 && servers.iter().any(|server| server.index == event.node)
         };
+        let harm = Harm::of(violations).filter(|_| from_ns < broken.at_ns);
+        let writes = harm.map(|_| writes::all(run, from_ns)).unwrap_or_default();
         let signs = Signs {
+            harm: harm.filter(|_| !writes.is_empty()),
             exit: run.events().any(|event| is_own_end(&event)),
             // The answers after a violation may be right.
             values: scenarios::shrink::is_about_data(&broken.invariant) && from_ns < broken.at_ns,
             line: line.map(|line| [line.line, line.pattern]),
         };
-        let nodes = servers.iter().map(node).collect();
+        let nodes = servers.iter().map(|server| Node::of(run, server, talks)).collect();
         let (left_out, simulated, steps) = Default::default();
-        let mut script = Self { nodes, signs, left_out, simulated, from_ns, steps };
+        let mut script = Self { nodes, signs, writes, left_out, simulated, from_ns, steps };
         script.add_faults(run);
         script.add_processes(run);
         script.add_requests(run, talks);

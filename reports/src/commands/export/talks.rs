@@ -1,9 +1,11 @@
 //! What hogwash's clients have sent to servers, and what they got back, as bytes. So the script needs to know no protocol.
 
 use crate::run::past::PastRun;
+use sim::description::Workload;
 use sim::history::{Fact, NodeIndex};
 use sim::inspect::{Packet, Payload};
 use sim::net::tap::Stream;
+use sim::plan::Plan;
 use std::collections::BTreeMap;
 
 /// One connection.
@@ -26,18 +28,21 @@ pub(super) struct Turn {
 pub(super) struct Talks {
     pub(super) all: Vec<Talk>,
     open: BTreeMap<Stream, usize>,
-    clients: Vec<NodeIndex>,
+    /// The nodes of hogwash's clients, and that of their adapter.
+    pub(super) clients: Vec<NodeIndex>,
     healed_ns: u64,
 }
 
 impl Talks {
     pub(super) fn of(run: &PastRun) -> Self {
-        let nodes = &run.plan.nodes;
+        let Plan { nodes, settings, .. } = &run.plan;
+        let adapter =
+            Workload::of(settings).adapter(settings.get(Workload::ADAPTER_KEY).map_or("", String::as_str));
         Self {
             clients: (0..)
                 .map(NodeIndex)
                 .zip(nodes)
-                .filter(|(_, node)| node.is_client())
+                .filter(|(_, node)| node.is_client() || adapter == Some(&node.role))
                 .map(|(index, _)| index)
                 .collect(),
             healed_ns: run
