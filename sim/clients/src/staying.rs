@@ -310,7 +310,7 @@ impl Staying {
             let (mut connection, id) = (pool.take(settings, endpoint).await.ok()?, self.next_id());
             if let Connection::Mysql(peer) = &mut connection
                 && self.is_peer
-                && peer.standing().await.ok()? == Standing::Follows
+                && peer.standing().await == Ok(Standing::Follows)
             {
                 return None;
             }
