@@ -152,6 +152,12 @@ class Server:
             self.is_paused = name == "STOP"
             with contextlib.suppress(ProcessLookupError):
                 os.killpg(self.process.pid, getattr(signal, f"SIG{name}"))
+            # A daemon leaves its group, but not the node's network.
+            own = os.readlink(f"/proc/{self.holder.pid}/ns/net")
+            for process in Path("/proc").glob("[0-9]*") if name != "TERM" else []:
+                with contextlib.suppress(OSError):
+                    if int(process.name) != self.holder.pid and os.readlink(process / "ns/net") == own:
+                        os.kill(int(process.name), getattr(signal, f"SIG{name}"))
             if name == "KILL":
                 self.process.wait()
 
@@ -342,6 +348,23 @@ def signs_shown(servers: dict[str, Server], connections: dict[int, Connection]) 
     return shown
 
 
+def start_all(servers: list[Server]) -> None:
+    """One that ends may have needed another, so it gets further tries while others start."""
+    down = servers
+    while down:
+        for server in down:
+            server.start()
+            server.has_ended = False
+        for server in down:
+            server.await_port()
+        time.sleep(ELECTION if len(servers) > 1 else 0)
+        for server in down:
+            server.note_end()
+        if all(server.has_ended for server in down):
+            raise OSError(f"{down[0].name} has ended before the first step: see {RUN / down[0].name}.log")
+        down = [server for server in down if server.has_ended]
+
+
 def reproduce() -> int:
     shutil.rmtree(RUN, ignore_errors=True)
     RUN.mkdir()
@@ -351,16 +374,7 @@ def reproduce() -> int:
     servers = {name: Server(number, name) for number, name in enumerate(NODES)}
     connections: dict[int, Connection] = {}
     try:
-        running = [server for server in servers.values() if NODES[server.name]["is_up"]]
-        for server in running:
-            server.start()
-        for server in running:
-            server.await_port()
-        time.sleep(ELECTION if len(running) > 1 else 0)
-        for server in running:
-            server.note_end()
-            if server.has_ended:
-                raise OSError(f"{server.name} has ended before the first step: see {RUN / server.name}.log")
+        start_all([server for server in servers.values() if NODES[server.name]["is_up"]])
         make_steps(servers, connections)
         for connection in connections.values():
             connection.steps.put(None)
