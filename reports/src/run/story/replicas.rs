@@ -1,7 +1,7 @@
 //! The story of a replica that ends with other values than its peers: the first write that it lacks, and what kept that away.
 //! In a split brain, it also has a write that they lack.
 
-use super::causes::{self, Gap};
+use super::causes::{self, DIRECTLY_NS, Gap};
 use super::record::{Kind, Operation, Record};
 use super::values::{self, Told};
 use super::{Found, Harm, Step, What};
@@ -38,13 +38,24 @@ pub(super) fn of(record: &Record) -> Option<Told> {
     }
     lacked.sort_by_key(|write| (write.ended_ns.is_none(), write.sent_ns));
     let unshared = unshared.into_iter().min_by_key(|write| write.sent_ns);
+    // It may have been left behind since the last write that it has from another server, or that all have.
+    let heard = |(key, values): (&String, &Vec<Digest>)| {
+        let write = write_of(record, key, *values.last()?)?;
+        (usual.get(key) == Some(values) || write.server.is_some_and(|node| !odd.contains(&node)))
+            .then_some(write.sent_ns)
+    };
+    let heard_ns = own.iter().filter_map(heard).max().unwrap_or(0);
     let told = |write: &Operation| {
         let (node, missed_ns) = (Some(odd[0]), record.held_ns);
         let mut steps = match write.ended_ns {
-            Some(at_ns) => {
-                Gap { first: write, other: node, missed_ns, window: [at_ns, missed_ns], is_lost: false }
-                    .causes(record)
+            Some(at_ns) => Gap {
+                first: write,
+                other: node,
+                missed_ns,
+                window: [heard_ns.min(at_ns), at_ns + DIRECTLY_NS],
+                is_lost: false,
             }
+            .causes(record),
             // It has reached only some servers.
             None => match Vec::from_iter(
                 record.faults.iter().filter(|hit| hit.overlaps(write.sent_ns, write.sent_ns)),

@@ -209,6 +209,15 @@ fn a_replica_that_never_catches_up_is_told_with_the_first_write_that_it_lacks() 
 }
 
 #[test]
+fn a_replica_that_has_heard_nothing_since_a_cut_is_left_behind_by_that() {
+    let end = held("a3").replace("db-1 hold key=k values=a3", "db-1 hold key=k values=a1");
+    let faults =
+        [fault(0, [2, 3], "0,1,2"), fault(1, [10, 20], "0,1,2"), fault(2, [28, 29], "0,1,2")].concat();
+    let history = [faults, write(5, 1, "db-2"), write(25, 3, "db-2"), end];
+    assert_eq!(story(store::LAW, &["db-1"; 3].map(cut), &history).unwrap().0.faults(), [1]);
+}
+
+#[test]
 fn replicas_may_differ_in_a_write_that_none_has_confirmed() {
     let open = "11s client-1 write id=0.2 key=k value=a2 over=0\n".to_owned();
     let end = held("a2").replace("db-3 hold key=k values=a2", "db-3 hold key=k values=a1");
