@@ -233,7 +233,7 @@ def make_steps(servers: dict[str, Server], connections: dict[int, Connection]) -
             step["is_made"] = threading.Event()
             connections[step["connection"]].steps.put(step)
             # The final reads must not overtake the write before them.
-            step["is_made"].wait(0.1 if hurry < float("inf") else 0)
+            step["is_made"].wait(0.1 if hurry < math.inf and connections[step["connection"]].is_alive() else 0)
         elif step["do"] == "close":
             connections[step["connection"]].steps.put(None)
         elif step["do"] == "settle":
@@ -407,7 +407,8 @@ def main() -> int:
         return reproduce()
     private = ["unshare", "--map-root-user", "--net", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"]
     subprocess.run([*private, "true"], check=True)
-    os.execvp(private[0], [*private, sys.executable, str(HERE / "reproduce.py"), "--inside"])
+    # The shell collects the daemons that end.
+    os.execvp(private[0], [*private, "sh", "-c", '"$@"; exit', "sh", sys.executable, str(HERE / "reproduce.py"), "--inside"])
 
 
 if __name__ == "__main__":
