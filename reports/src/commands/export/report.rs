@@ -76,7 +76,7 @@ fn signs(Signs { exit, values, harm, line }: &Signs) -> String {
         exit.then(|| "a server ends by itself".to_owned()),
         values.then(|| "the servers return the same values as in the simulation".to_owned()),
         harm.map(|harm| match harm {
-            Harm::Lost => "no server has a write that one has confirmed".to_owned(),
+            Harm::Lost => "the servers end without a confirmed write, or with different values".to_owned(),
             Harm::Stale => "a read returns a value that a confirmed write has replaced".to_owned(),
         }),
         line.as_ref().map(|[line, _]| format!("a server logs a line like {}", code(line))),

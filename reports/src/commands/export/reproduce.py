@@ -299,7 +299,7 @@ def write_times(sends: list[dict[str, Any]]) -> dict[str, tuple[float, float, fl
 
 
 def harms() -> list[str]:
-    """The confirmed writes that the real answers lack."""
+    """The confirmed writes that the real answers lack, and the keys in which the servers differ."""
     steps, writes = SCRIPT["steps"], SCRIPT["writes"]
     settled = next((step["at"] for step in steps if step["do"] == "settle"), math.inf)
     sends = [step for step in steps if step["do"] == "send"]
@@ -325,6 +325,13 @@ def harms() -> list[str]:
         stale = [step for step, got in later if step["at"] < settled and got and set(got) <= older]
         if stale and SCRIPT["signs"]["harm"] == "stale":
             found.append(f"write {request} of {key} was confirmed, and {stale[0]['node']} then answers with an older value")
+    for key in sorted({write["key"] for write in writes.values()}):
+        ends = {step["node"]: (step, got) for step, got in by_word[key] if step["at"] > settled and step["answer"]}
+        real = {node: got[0] for node, (_, got) in ends.items() if got}
+        # A server may only lag, unless the simulation has waited for it without success.
+        simulated = {value for step, _ in ends.values() for value in values_in(step, "answer")[:1]}
+        if len(set(real.values())) > 1 and len(simulated) > 1:
+            found.append(f"in the end, {key} has " + ", ".join(f"write {value} on {node}" for node, value in real.items()))
     return found
 
 

@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Copy, Serialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum Harm {
-    /// In the end, no server has a confirmed write.
+    /// In the end, no server has a confirmed write, or they differ.
     Lost,
     /// That, or a read returns what a confirmed write had replaced before it was sent.
     Stale,
