@@ -28,6 +28,11 @@ while True:
 "#;
 
 fn own_cluster(peer_port: u16) -> Folder {
+    cluster_of(NODE, peer_port, "")
+}
+
+/// Three members that run `script`, and these `further` lines.
+fn cluster_of(script: &str, peer_port: u16, further: &str) -> Folder {
     let member = |(name, peers)| {
         format!(
             "  {name}: {{ command: python3 -S /node.py {name}, volumes: ['./node.py:/node.py'], \
@@ -35,7 +40,10 @@ fn own_cluster(peer_port: u16) -> Folder {
         )
     };
     let members = [("north", "south west"), ("south", "north west"), ("west", "north south")].map(member);
-    Folder::with(&[("compose.yaml", &format!("services:\n{}", members.concat())), ("node.py", NODE)])
+    Folder::with(&[
+        ("compose.yaml", &format!("services:\n{}{further}", members.concat())),
+        ("node.py", script),
+    ])
 }
 
 /// Three shards of Redis with these further `members`, which no image names, and a job that runs `create` on them.
@@ -164,9 +172,6 @@ threading.Thread(target=http.server.ThreadingHTTPServer(("", 9000), Handler).ser
 #[test]
 fn the_client_of_s3_signs_for_the_region_that_the_server_names() {
     needs_programs!();
-    let folder = own_cluster(7000);
-    std::fs::write(folder.0.path().join("node.py"), format!("{REGIONAL}{NODE}")).unwrap();
-    std::fs::write(folder.0.path().join("compose.override.yaml"), "x-hogwash: { user: a, password: b }")
-        .unwrap();
+    let folder = cluster_of(&format!("{REGIONAL}{NODE}"), 7000, "x-hogwash: { user: a, password: b }");
     folder.says("import", 0, &["one cluster"]);
 }
