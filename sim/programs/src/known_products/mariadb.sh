@@ -83,7 +83,7 @@ if ! [ -f $data/hogwash-ready ]; then
   sync
 fi
 # As in the image, a member of a cluster isn't root: the rsync that brings its data would drop that right, and then fail to write.
-if { cat /tmp/my.cnf; echo "$*"; } | grep -q wsrep.cluster.address; then
+if { cat /tmp/my.cnf; echo "$*"; } | grep -q '^[^#]*wsrep.cluster.address'; then
   chown -R nobody $data /run/mysqld /var/log/mysql /var/lib/mysql-files
   options=$(echo "$options" | sed s/--user=root/--user=nobody/)
 fi
