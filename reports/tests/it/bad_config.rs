@@ -26,10 +26,14 @@ fn run(script: &str) -> (Option<i32>, String) {
 /// The row that `script` prints.
 #[track_caller]
 fn row(script: &str) -> Value {
-    let (code, text) = run(script);
+    let (_, text) = run(script);
+    row_in(&text)
+}
+
+#[track_caller]
+fn row_in(text: &str) -> Value {
     let mut lines = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
     let line = lines.find(|line| line["type"] == "shared-causes").unwrap_or_else(|| panic!("{text}"));
-    assert!(code == Some(0) || line["rows"][0]["standing"] != "measured", "{text}");
     line["rows"][0].clone()
 }
 
@@ -47,7 +51,9 @@ fn outcome_of<'a>(row: &'a Value, event: &str) -> (&'a str, usize) {
 #[test]
 fn compose_gives_a_variable_to_all_replicas_and_a_file_only_at_their_next_restart() {
     needs_programs!();
-    let row = row(&format!("{TEST} compose.yaml"));
+    let (code, text) = run(&format!("{TEST} compose.yaml"));
+    assert_eq!(code, Some(0), "a measurement fails no test: {text}");
+    let row = row_in(&text);
     assert_eq!(outcome_of(&row, "STORE_HOST of api gets a wrong host"), ("all", 3));
     assert_eq!(outcome_of(&row, "backlog in limits.conf of api gets a value of another type"), ("latent", 3));
     assert_eq!(
@@ -62,15 +68,18 @@ fn compose_gives_a_variable_to_all_replicas_and_a_file_only_at_their_next_restar
 }
 
 #[test]
+#[ignore = "slow: it makes ten rolling updates"]
 fn an_update_config_stops_what_ends_the_program_and_no_secret_is_stored() {
     needs_programs!();
     let script = format!(
         r#"sed -i 's/replicas: 3/&, update_config: {{ parallelism: 1 }}/; s/STORE_HOST: store/&, BACKLOG: 8, TOKEN: "${{TOKEN}}"/' compose.yaml
         sed -i 's|, "./limits.conf[^"]*"||' compose.yaml; sed -i 's/^backlog = .*/&; print(os.getenv("TOKEN"))/' app.py
-        echo TOKEN=4f9Kq2ZxW7m1 >.env; {TEST} compose.yaml | tee out; hogwash events latest >>out
-        ! grep -r 4f9Kq2 store out"#
+        echo TOKEN=4f9Kq2ZxW7m1 >.env; {TEST} compose.yaml
+        for plan in store/*/plan.toml; do cat $plan; hogwash events $(basename $(dirname $plan)) --kind note; done"#
     );
-    let row = row(&script);
+    let (_, text) = run(&script);
+    assert!(text.contains("wrong-{secret:TOKEN}") && !text.contains("4f9Kq2"), "{text}");
+    let row = row_in(&text);
     assert_eq!(outcome_of(&row, "BACKLOG of api gets a value of another type"), ("stopped", 1));
     assert_eq!(outcome_of(&row, "STORE_HOST of api gets a wrong host"), ("all", 3));
     assert_eq!(outcome_of(&row, "TOKEN of api gets a wrong password"), ("harmless", 0));

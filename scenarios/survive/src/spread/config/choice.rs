@@ -1,6 +1,7 @@
 //! The wrong values that a system's settings can get, the likeliest first.
 
 use crate::roles::{Link, Role};
+use catalogue::spread::words;
 use programs::cluster::Setup;
 use programs::misconfig::{Flaw, Place, Setting};
 use sim::plan::Plan;
@@ -179,7 +180,7 @@ impl<'a> Settings<'a> {
                 let count = *counts.entry(slip).and_modify(|count| *count += 1).or_default();
                 let rank = (own.len() < roles.len(), slip as usize + 2 * count + earlier);
                 let setting = self.mask.conceal(&named(setting, &source)).into_owned();
-                let event = format!("{setting} of {} {}", own.join(", "), slip.words());
+                let event = format!("{setting} of {} {}", words::roles(&own), slip.words());
                 all.push((
                     rank,
                     Mistake { roles: roles.to_vec(), targets, source: source.clone(), setting, event },

@@ -95,7 +95,7 @@ impl<'a> Pusher<'a> {
                 (signs.has_loss, trial.losses.writes) = (false, 0);
             }
         }
-        if signs.is_stalled || signs.any() && !is_explained(&trial) {
+        if signs.is_stalled || signs.has_loss || signs.is_failing && !is_explained(&trial) {
             // These run, and don't do their work.
             for (node, at_ns) in reached {
                 if trial.falls.iter().all(|fall| fall.node != *node) {

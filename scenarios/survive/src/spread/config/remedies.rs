@@ -3,6 +3,7 @@
 use super::choice::{Mistake, Source};
 use super::route::Deployment;
 use crate::{cluster, roles, setting};
+use catalogue::spread::words;
 use programs::cluster::{Cure, Setup};
 use programs::misconfig::BATCH;
 use sim::description::Workload;
@@ -54,7 +55,7 @@ fn of_nodes(deployment: &Deployment, mistake: &Mistake) -> Vec<(String, Deployme
     if roles.iter().map(|role| role.nodes.len()).sum::<usize>() < 2 {
         return Vec::new();
     }
-    let names = Vec::from_iter(roles.iter().map(|role| role.name.as_str())).join(", ");
+    let names = words::roles(&Vec::from_iter(roles.iter().map(|role| role.name.clone())));
     let is_file = mistake.source == Source::File;
     let is_rolled = !is_file && roles.iter().all(|role| deployment.batch(role) == Some(1));
     let mut rolled = Deployment { restarts_for_files: true, ..deployment.clone() };
