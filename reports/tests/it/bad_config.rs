@@ -1,5 +1,6 @@
 //! `test --faults config` on an API with three replicas and a store: `tests/files/misconfigured`.
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
+#![expect(clippy::disallowed_methods, reason = "tests read variables of the host")]
 
 use serde_json::Value;
 use std::process::Command;

@@ -3,7 +3,7 @@
 use crate::roles::{Link, Role};
 use catalogue::spread::words;
 use programs::cluster::Setup;
-use programs::misconfig::{Flaw, Place, Setting};
+use programs::misconfig::{Flaw, Place, Setting, hosts};
 use sim::plan::Plan;
 use sim::secrets::{self, Mask};
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,6 +27,8 @@ pub(super) struct Mistake {
     /// The `bad-setting` of each role that gets it. Roles outside that set may use the same ConfigMap.
     pub(super) targets: BTreeMap<String, String>,
     pub(super) source: Source,
+    /// Whether a number may become a thousand times larger.
+    pub(super) is_scaled: bool,
     /// The setting, for people.
     pub(super) setting: String,
     /// What happens, as a clause.
@@ -107,15 +109,18 @@ impl<'a> Settings<'a> {
         let is_secret = self.mask.conceal(value) != *value;
         // The rule by which hogwash hides a value, however plain it is.
         let label = if name.is_empty() { setting.id() } else { name.clone() };
+        let is_place = value.starts_with('/') || hosts(value).any(|host| host.is_address);
         let is_password = Flaw::password_in(value).is_some()
-            || !secrets::is_harmless(&label, "0") && !value.starts_with('/')
+            || !secrets::is_harmless(&label, "0") && !is_place
             || is_secret && all.is_empty() && !secrets::is_setting(value);
         all.extend(is_password.then_some((Slip::Password, Flaw::Password)));
         // A program could print the changed secret, which no mask knows.
         if !is_secret && !is_password {
             let has_unit = Flaw::Type.apply(value).is_none();
             let unit = if has_unit { Slip::NoUnit } else { Slip::Scale };
-            all.extend([(unit, Flaw::Unit), (Slip::Type, Flaw::Type)]);
+            // A single digit mostly counts something, such as workers.
+            all.extend((value.len() > 1).then_some((unit, Flaw::Unit)));
+            all.push((Slip::Type, Flaw::Type));
         }
         all.retain(|(_, flaw)| flaw.apply(value).is_some());
         // Other words may be a program, a subcommand or prose. An importer adds paths of the host.
@@ -181,10 +186,8 @@ impl<'a> Settings<'a> {
                 let rank = (own.len() < roles.len(), slip as usize + 2 * count + earlier);
                 let setting = self.mask.conceal(&named(setting, &source)).into_owned();
                 let event = format!("{setting} of {} {}", words::roles(&own), slip.words());
-                all.push((
-                    rank,
-                    Mistake { roles: roles.to_vec(), targets, source: source.clone(), setting, event },
-                ));
+                let (roles, source, is_scaled) = (roles.to_vec(), source.clone(), slip == Slip::Scale);
+                all.push((rank, Mistake { roles, targets, source, is_scaled, setting, event }));
             }
         }
         all.sort_by_key(|(rank, _)| *rank);

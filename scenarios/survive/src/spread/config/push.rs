@@ -12,6 +12,8 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// From this share of lasting failures on, replicas that run don't serve. One operation among many may be all that fails.
 const FAILING_SHARE: f64 = 0.05;
+/// From this share on, no replica serves, even if one that keeps restarting counts as ready.
+const DOWN_SHARE: f64 = 0.9;
 
 /// What a run shows beside the ends of processes.
 #[derive(Clone, Copy)]
@@ -130,7 +132,7 @@ impl<'a> Pusher<'a> {
             let ready = workloads.filter_map(|one| ran.seen.cluster.ready.get(&one.role));
             trial.replicas.saturating_sub(ready.map(|(_, last)| *last as usize).sum())
         });
-        let is_held = signs.is_stalled && lacking < trial.replicas && trial.back != Back::No;
+        let is_held = signs.is_stalled && lacking < trial.replicas && trial.losses.lasting_share < DOWN_SHARE;
         let is_latent = route.restart_ns().is_some_and(|restart_ns| {
             let before = Window { to_ns: ran.window.from_ns + restart_ns, ..ran.window };
             let have_all_ended =

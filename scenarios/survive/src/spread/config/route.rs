@@ -14,13 +14,16 @@ use std::collections::BTreeSet;
 
 /// Seconds for which a mounted file has changed before the programs restart.
 const UNNOTICED: u64 = 15;
-/// Seconds for which programs are watched after their restart, beside the time of their start.
-const WATCHED: u64 = 20;
+/// Seconds for which programs are watched after their restart, beside the time of their start. A proxy may avoid them for a while.
+const WATCHED: u64 = 30;
 /// Seconds that an operator takes for one batch, beside its start, and those after which it gives up.
 const STEP: u64 = 25;
 const GIVES_UP: u64 = 60;
 /// Nobody takes the value back within this many seconds.
 const FOR_GOOD: u64 = 86_400;
+
+/// A program that starts more processes with a larger number isn't judged, since that would take minutes.
+const PROCESSES_MOST: u32 = 200;
 
 /// The push of one wrong value.
 pub(super) struct Route {
@@ -46,10 +49,13 @@ impl Deployment {
     pub(super) fn route(&self, mistake: &Mistake, is_wrong: bool) -> Route {
         let mut roles = roles::all(&self.plan);
         roles.retain(|role| mistake.targets.contains_key(&role.name));
-        let mut question = Question::new(Kind::BadConfig, &[&mistake.roles[0]], mistake.event.clone());
+        let mut question = Question::new(Kind::BadConfig, &[&mistake.event], mistake.event.clone());
         question.roles = mistake.targets.keys().cloned().collect();
         for role in roles.iter().filter(|_| is_wrong) {
             question = question.set(role.key(KEY), Setting::Text(mistake.targets[&role.name].clone()));
+            if mistake.is_scaled && setting(&self.plan, &role.key("processes")).is_empty() {
+                question = question.set(role.key("processes"), Setting::Text(PROCESSES_MOST.to_string()));
+            }
         }
         match Setup::of(&self.plan) {
             Some(setup) => self.in_cluster(question, &setup, &roles, &mistake.source),
