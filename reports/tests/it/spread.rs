@@ -1,4 +1,5 @@
 //! A deadly request, and what `test` measures of the shared causes.
+#![expect(clippy::unwrap_used, reason = "a test may panic")]
 
 use crate::first_contact::Folder;
 use crate::survive::is_missing;
