@@ -29,6 +29,11 @@ fn has_etcd() -> bool {
     is_there
 }
 
+/// The hours a year of the largest cause of downtime.
+fn longest(answer: &Value) -> &Value {
+    &answer["contributors"].as_array().unwrap().iter().find(|one| one["measure"] == "downtime").unwrap()["per-year"]
+}
+
 #[track_caller]
 fn near(found: &Value, expected: f64) {
     let is_near = |found: f64| (found / expected - 1.0).abs() < 0.05;
@@ -45,7 +50,7 @@ fn without_stated_seeds_runs_go_to_the_event_that_keeps_a_claim_open() {
     let (code, errors, answer) = review(&[("ours.toml", &stated.replace("seeds = 2\n", ""))], "");
     assert_eq!(code, Some(1), "{errors}");
     assert_eq!(runs(&answer), [8, 3 * 2]);
-    near(&answer["contributors"][0]["per-year"], 0.5);
+    near(longest(&answer), 0.5);
 }
 
 #[test]
@@ -90,7 +95,7 @@ fn etcd_on_one_feed_is_down_with_it_and_loses_writes_only_without_syncs() {
     assert_eq!(code, Some(0), "{errors}");
     // Each member is down for 0.556 h and 0.6 h a year, and two of three must be.
     near(&answer["claims"][0]["formula"]["figure"]["value"], 3.0 * (1.156_f64 / 8_766.0).powi(2));
-    near(&answer["contributors"][0]["per-year"], 0.6);
+    near(longest(&answer), 0.6);
     // The feed takes all three.
     let rows = answer["rows"].as_array().unwrap();
     assert!(

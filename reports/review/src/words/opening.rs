@@ -120,6 +120,9 @@ fn idle(Idle { name, why, saved_hours }: &Idle) -> String {
 
 /// The change that prevents most losses of data, or else saves most downtime. Two changes must do clearly more than one.
 fn first(answer: &Answer, picture: &Picture) -> String {
+    if answer.made < answer.runs {
+        return "run the same command again, which continues from here".to_owned();
+    }
     let best = |saved: fn(&MitigationAnswer) -> f64| {
         let worth = |one: &MitigationAnswer| saved(one) / if one.names.len() > 1 { 2.0 } else { 1.0 };
         answer.mitigations.iter().rev().max_by(|one, other| worth(one).total_cmp(&worth(other)))

@@ -103,6 +103,8 @@ impl Picture {
             text: say(value),
             is_guessed,
         };
+        // Alone, its bar would fill the picture.
+        let formula = formula.filter(|_| total.is_some());
         let mut bars = Vec::from_iter(formula.map(|value| bar("P^N predicts", Sort::Formula, value, false)));
         if let Some(total) = total {
             bars.push(bar("all causes", Sort::Total, total, false));

@@ -28,9 +28,9 @@ impl RowWords {
             return Self { cause, event: absence(row), ..Self::default() };
         };
         let standing = if row.standing == Standing::Measured { "measured" } else { "assumed" };
-        let is_shorter = |one: &&Remedy| one.then.losses.down_seconds < LEFT_MOST * worst.losses.down_seconds;
-        let remedy = match row.best_remedy().or_else(|| row.remedies.iter().find(is_shorter)) {
+        let remedy = match row.remedies.iter().find(|one| helps(worst, &one.then)) {
             Some(Remedy { change, then }) => format!("helps most: {change}; then {}", changed(worst, then)),
+            None if row.best_remedy().is_some() => "no change that was tried helps much".to_owned(),
             None => words::advice(row)
                 .filter(|_| worst.fallen() > 1 || worst.losses.failed > 0)
                 .unwrap_or_default(),
@@ -73,6 +73,15 @@ pub(crate) fn details(row: &Row) -> Vec<String> {
 
 fn is_modelled(trial: &Trial) -> bool {
     trial.run.is_none() && trial.losses.sent == 0
+}
+
+/// Whether the run `then` is better by more than chance makes it.
+fn helps(before: &Trial, then: &Trial) -> bool {
+    let is_clear = then.fallen() < before.fallen()
+        || then.losses.writes == 0 && before.losses.writes > 0
+        || then.back < before.back && before.back >= Back::Partly;
+    is_clear && then.harm() < before.harm()
+        || then.losses.down_seconds < LEFT_MOST * before.losses.down_seconds
 }
 
 /// What is better in the run `then`.

@@ -116,8 +116,10 @@ impl Cluster {
                     })
                     .is_some()
             });
-            // Pods that don't run would keep others waiting.
-            workload.affinities.retain(|term| term.roles.iter().any(|role| roles.contains(role)));
+            // Pods that don't run would keep others waiting. An anti-affinity that selects none stays, so that a review names it.
+            workload.affinities.retain(|term| {
+                term.is_anti && term.roles.is_empty() || term.roles.iter().any(|role| roles.contains(role))
+            });
         }
         let hosts = self.host_count();
         for workload in &self.objects.workloads {

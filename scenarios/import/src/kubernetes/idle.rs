@@ -92,15 +92,9 @@ fn of_placement(workload: &Workload) -> Vec<IdleSafeguard> {
             Some(Repair::Spread(role.clone(), spread.clone())),
         ))
     });
-    let terms =
-        workload.affinities.iter().filter(|term| term.roles.is_empty()).map(|term| match term.is_anti {
-            true => idle(
-                format!("the anti-affinity of {role}"),
-                NO_POD,
-                Some(Repair::Apart(role.clone(), term.clone())),
-            ),
-            false => idle(format!("the affinity of {role}"), NO_POD, None),
-        });
+    let terms = workload.affinities.iter().filter(|term| term.roles.is_empty()).map(|term| {
+        idle(format!("the anti-affinity of {role}"), NO_POD, Some(Repair::Apart(role.clone(), term.clone())))
+    });
     spreads.chain(terms).collect()
 }
 
