@@ -1,6 +1,7 @@
 //! The story of a counter that ends too low or too high.
 //!
-//! A sum doesn't say which additions it has. So the story follows one from the time in which the counter went wrong for good.
+//! A sum doesn't say which additions it has. So the story follows one from the time in which the counter went wrong for good,
+//! and only if a fault singles that out.
 
 use super::causes::Gap;
 use super::record::{Kind, Operation, Record};
@@ -24,7 +25,7 @@ pub(super) fn of(record: &Record, last: &Operation) -> Option<Told> {
             false => [addition.sent_ns, addition.ended_ns.unwrap_or(missed_ns)],
         };
         let gap = Gap { first: addition, other: wrong.server, missed_ns, window, is_lost: true };
-        let mut steps = gap.causes(record);
+        let mut steps = Some(gap.causes(record)).filter(|steps| !steps.is_empty())?;
         steps.push(Step::answer(addition, Found::Done, record));
         steps.push(Step::answer(wrong, Found::Sum { amount, bound }, record));
         Some((if ends_low { Harm::Lost } else { Harm::Doubled }, steps))
@@ -66,12 +67,13 @@ fn maybe_lost<'a>(record: &'a Record, wrong: &Operation, right_ns: u64) -> Vec<&
     all
 }
 
-/// The additions since `right_ns` that the `wrong` read may have twice. The slowest come first, since a retry takes time.
+/// The additions since `right_ns` that the `wrong` read may have twice: a fault has hit their server while they were under way.
 fn maybe_doubled<'a>(record: &'a Record, wrong: &Operation, right_ns: u64) -> Vec<&'a Operation> {
-    let is_timely = |one: &&Operation| {
-        Some(one.sent_ns) <= wrong.ended_ns && one.ended_ns.is_none_or(|at_ns| at_ns >= right_ns)
+    let is_interrupted = |one: &&Operation| {
+        let Some((ended_ns, server)) = one.ended_ns.zip(one.server) else { return false };
+        let mut faults = record.faults.iter().filter(|hit| (one.sent_ns..=ended_ns).contains(&hit.from_ns));
+        (Some(right_ns)..=wrong.ended_ns).contains(&one.ended_ns)
+            && faults.any(|hit| hit.nodes.contains(&server))
     };
-    let mut all = Vec::from_iter(additions(record, wrong).map(|(one, _)| one).filter(is_timely));
-    all.sort_by_key(|one| Reverse(one.ended_ns.map(|at_ns| at_ns - one.sent_ns)));
-    all
+    additions(record, wrong).map(|(one, _)| one).filter(is_interrupted).collect()
 }

@@ -275,6 +275,8 @@ fn a_high_counter_follows_the_addition_that_was_under_way_in_a_fault() {
         "At 21.001s, db-1 answers read 0.9 of `c` with 8, but all additions come to only 6.",
     ];
     assert_eq!(told(updates::LAW, &[crash("db-1")], &history), sentences);
+    let elsewhere = history.map(|part| part.replace("nodes=0", "nodes=1"));
+    assert!(story(updates::LAW, &[crash("db-2")], &elsewhere).is_none());
 }
 
 #[test]
