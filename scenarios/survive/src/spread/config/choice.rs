@@ -136,7 +136,12 @@ impl<'a> Settings<'a> {
     }
 
     /// The `bad-setting` of `other`, if the same edit changes its setting and `setting` of `role`.
-    fn shared(&self, (role, setting): (&str, &Setting), other: &str, slip: Slip) -> Option<(String, String)> {
+    fn shared(
+        &self,
+        (role, setting): (&str, &Setting),
+        other: &str,
+        (slip, flaw): (Slip, &Flaw),
+    ) -> Option<(String, String)> {
         let is_same = |one: &&Setting| {
             one.name == setting.name
                 && std::mem::discriminant(&one.place) == std::mem::discriminant(&setting.place)
@@ -144,7 +149,11 @@ impl<'a> Settings<'a> {
         };
         let all = &self.by_role[other];
         let own = all.iter().filter(is_same).min_by_key(|one| one.place != setting.place)?;
-        let (_, flaw) = self.flaws(other, own).into_iter().find(|(own, _)| *own == slip)?;
+        let flaw = match own.value == setting.value {
+            // A list of peers has the member's own name too, to which it doesn't connect.
+            true => flaw.clone(),
+            false => self.flaws(other, own).into_iter().find(|(own, _)| *own == slip)?.1,
+        };
         // Kubernetes has filled the variable into these, if they have `$(NAME)`.
         let is_filled = |one: &&Setting| {
             matches!(one.place, Place::Word(..))
@@ -163,7 +172,7 @@ impl<'a> Settings<'a> {
             roles.iter().flat_map(|role| self.by_role[&**role].iter().map(move |one| (role, one)))
         {
             let source = self.source(role, setting);
-            for (earlier, (slip, _)) in self.flaws(role, setting).into_iter().enumerate() {
+            for (earlier, (slip, flaw)) in self.flaws(role, setting).into_iter().enumerate() {
                 if taken.contains(&(role.clone(), setting.id(), slip)) {
                     continue;
                 }
@@ -175,7 +184,7 @@ impl<'a> Settings<'a> {
                 };
                 let mut targets = BTreeMap::new();
                 for other in self.by_role.keys().copied().filter(may_share) {
-                    if let Some((id, words)) = self.shared((role, setting), other, slip) {
+                    if let Some((id, words)) = self.shared((role, setting), other, (slip, &flaw)) {
                         taken.insert((other.to_owned(), id, slip));
                         targets.insert(other.to_owned(), words);
                     }
@@ -247,6 +256,13 @@ mod tests {
         ];
         assert_eq!(events[..4], first);
         assert!(!events.contains(&"B of api gets a wrong host"), "api never connects to mail");
+    }
+
+    #[test]
+    fn a_wrong_peer_reaches_the_member_that_it_names() {
+        let nodes = "nodes.a1.run = 'a --seed a1:7'\nnodes.a2.run = 'a --seed a1:7'";
+        let all = mistakes(nodes, &[&["a1", "a2"]], &[("a2", "a1")]);
+        assert_eq!(all[0].event, "--seed of a1 and a2 gets a wrong host");
     }
 
     #[test]

@@ -27,6 +27,20 @@ fn users_path(plan: &Plan) -> Option<&str> {
     Workload::of(&plan.settings).is_http.then(|| path.unwrap_or("/"))
 }
 
+/// The port of `role`: its own, the one that another role calls, or that of users. A probe that never passes stops the run before
+/// the push.
+fn port(plan: &Plan, role: &roles::Role) -> Option<u16> {
+    let given = |key: &str| setting(plan, key).parse().ok().filter(|port| *port > 0);
+    let called = || {
+        let revealed = plan.revealed_settings();
+        roles::all(plan).iter().flat_map(|other| other.settings(&revealed)).find_map(|one| {
+            let (_, rest) = one.value.split_once(&format!("{}:", role.host_in(&one.value)?.name))?;
+            rest.split(|sign: char| !sign.is_ascii_digit()).next()?.parse().ok()
+        })
+    };
+    given(&role.key("ready")).or_else(called).or_else(|| given("workload.port"))
+}
+
 fn of_cluster(deployment: &Deployment, setup: &Setup, mistake: &Mistake) -> Vec<(String, Deployment)> {
     let mut users = Vec::from_iter(mistake.targets.keys().filter_map(|role| setup.objects.workload_of(role)));
     users.dedup_by_key(|user| user.role.clone());
@@ -69,9 +83,7 @@ fn of_nodes(deployment: &Deployment, mistake: &Mistake) -> Vec<(String, Deployme
     );
     let plan = &deployment.plan;
     let probe = |role: &roles::Role| {
-        let own = Some(setting(plan, &role.key("ready"))).filter(|port| !["", "0"].contains(port));
-        // Behind a proxy, the users' port is the best guess. A probe that never passes stops the run before the push.
-        let port = own.or(Some(setting(plan, "workload.port")).filter(|port| !port.is_empty()))?;
+        let port = port(plan, role)?;
         Some((role.key("readiness"), format!("{port}{}", users_path(plan)?)))
     };
     if let (Some(probes), Some(path)) =
