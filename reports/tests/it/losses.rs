@@ -434,7 +434,7 @@ fn real_servers_lose_a_write_in_the_partition_of_an_export_and_none_without_it()
     }
     let Some((folder, _)) = failover() else { return };
     let sign = "was confirmed, and in the end no server has it";
-    has(&folder.says("export latest bug --try"), &["FAILS with real processes too", sign]);
+    has(&folder.says("export latest bug --from 5s --try"), &["FAILS with real processes too", sign]);
     let path = folder.0.path().join("bug/steps.json");
     let mut script: Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
     script["steps"].as_array_mut().unwrap().retain(|step| step["do"] != "cut");
