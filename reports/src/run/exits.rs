@@ -50,6 +50,7 @@ fn details(run: &Subject<'_>) -> Vec<Block> {
             (Some(why), _) => format!("it ends by itself: {why}"),
             (None, Down::PowerLoss) => "it loses power".to_owned(),
             (None, Down::Crash) => "a fault kills it".to_owned(),
+            (None, Down::Mark) => "it reads a deadly mark".to_owned(),
             (None, Down::Stop) => "it is asked to stop".to_owned(),
             (None, cause) => cause.to_string(),
         };

@@ -116,8 +116,13 @@ fn a_folder_without_one_system_is_a_usage_error_that_says_what_was_looked_for() 
 
 #[test]
 fn a_kind_of_fault_that_cannot_apply_gives_no_pass() {
-    let words = ["for a pipeline", "NOT JUDGED: no run had a fault of the kind config"];
-    Folder::with(&[]).says(&format!("test {SYSTEMS}/pipeline --faults config"), 4, &words);
+    needs_programs!();
+    if is_missing("redis") {
+        return;
+    }
+    let words = ["nothing to push", "NOT JUDGED: no run had a fault of the kind config"];
+    let folder = Folder::with(&[("compose.yaml", "services:\n  db: { image: 'redis:7' }\n")]);
+    folder.says("test --faults config", 4, &words);
 }
 
 #[test]

@@ -215,7 +215,7 @@ fn the_built_in_review_simulates_all_three_causes() {
 #[ignore = "slow: it makes a review of programs"]
 fn behind_nginx_the_total_takes_the_measured_poison_of_three_replicas() {
     needs_programs!();
-    let Some(folder) = crate::spread::behind("nginx", "") else { return };
+    let Some(folder) = crate::spread::behind_nginx() else { return };
     let lines = folder.json("review . --seeds 1 --host-version", 0);
     let answer = lines.last().unwrap();
     assert!(

@@ -5,49 +5,31 @@ use crate::first_contact::Folder;
 use crate::survive::is_missing;
 use serde_json::{Value, json};
 
-/// A server that knows nothing of marks.
-const SERVER: &str = r#"
-import http.server
-
-class Handler(http.server.BaseHTTPRequestHandler):
-    def do_GET(self):
-        self.send_response(200)
-        self.send_header("Content-Length", "0")
-        self.end_headers()
-
-    do_POST = do_GET
-
-    def log_message(self, *_):
-        pass
-
-http.server.HTTPServer(("", 8000), Handler).serve_forever()
-"#;
-
-const NGINX: &str = "upstream web { server a:8000; server b:8000; server c:8000; }
-server { listen 80; location / { LINE proxy_pass http://web; } }\n";
-
 const HAPROXY: &str = "defaults\n  mode http\n  timeout connect 1s\n  timeout client 10s\n  timeout server 10s\n\
-    listen web\n  bind :80\n  server a a:8000\n  server b b:8000\n  server c c:8000\nLINE\n";
+    listen web\n  bind :80\n  server a web1:8000\n  server b web2:8000\n  server c web3:8000\n";
 
-/// Three replicas behind `proxy`, whose configuration has this `line`.
-pub(crate) fn behind(proxy: &str, line: &str) -> Option<Folder> {
-    let (text, path) = match proxy {
-        "nginx" => (NGINX, "/etc/nginx/conf.d/default.conf"),
-        _ => (HAPROXY, "/usr/local/etc/haproxy/haproxy.cfg"),
-    };
-    let replica = |name| {
-        format!(
-            "  {name}: {{ command: python3 -S /server.py, restart: always, volumes: ['./server.py:/server.py'] }}\n"
-        )
-    };
-    let compose = format!(
-        "name: shop\nx-hogwash: {{ pages: /, rate: 4/s }}\nservices:\n{}  proxy: {{ image: {proxy}, restart: always, ports: ['80:80'], \
-         depends_on: [a, b, c], volumes: ['./proxy.conf:{path}'] }}\n",
-        ["a", "b", "c"].map(replica).concat()
+fn read(path: &str) -> String {
+    std::fs::read_to_string(format!("{}/{path}", env!("CARGO_MANIFEST_DIR"))).unwrap()
+}
+
+/// Three replicas behind `proxy`, which has the file `text` at `path`.
+fn behind(proxy: &str, path: &str, text: &str) -> Option<Folder> {
+    let compose =
+        read("tests/files/replicas/compose.yaml").replace("image: nginx", &format!("image: {proxy}"));
+    let (compose, server) = (
+        compose.replace("nginx.conf:/etc/nginx/conf.d/default.conf", &format!("own:{path}")),
+        read("tests/files/replicas/server.py"),
     );
-    let files =
-        [("compose.yaml", &*compose), ("server.py", SERVER), ("proxy.conf", &text.replace("LINE", line))];
-    (!is_missing(proxy)).then(|| Folder::with(&files))
+    (!is_missing(proxy))
+        .then(|| Folder::with(&[("compose.yaml", &compose), ("server.py", &server), ("own", text)]))
+}
+
+pub(crate) fn behind_nginx() -> Option<Folder> {
+    behind("nginx", "/etc/nginx/conf.d/default.conf", &read("tests/files/replicas/nginx.conf"))
+}
+
+fn behind_haproxy(lines: &str) -> Option<Folder> {
+    behind("haproxy", "/usr/local/etc/haproxy/haproxy.cfg", &format!("{HAPROXY}{lines}"))
 }
 
 /// The row of poison. A limit of one replica ends the command before its other strategies.
@@ -85,7 +67,7 @@ fn a_program_dies_of_a_mark_in_its_own_file_and_only_while_that_is_deadly() {
 #[test]
 fn one_get_takes_all_replicas_behind_nginx_and_one_line_spares_one() {
     needs_programs!();
-    let Some(folder) = behind("nginx", "") else { return };
+    let Some(folder) = behind_nginx() else { return };
     let row = poison(&folder, ".", 1);
     assert_eq!([fallen(&row, "GET"), fallen(&row, "POST")], [3, 1]);
     assert_eq!(row["trials"][0]["falls"][2]["carrier"], json!({"proxy": "proxy-1"}));
@@ -93,17 +75,18 @@ fn one_get_takes_all_replicas_behind_nginx_and_one_line_spares_one() {
     let remedy = &row["remedies"][0];
     assert!(remedy["change"].as_str().unwrap().contains("proxy_next_upstream_tries 2;"), "{remedy}");
     assert_eq!(remedy["then"]["falls"].as_array().unwrap().len(), 2);
-    folder.says(&format!("replay {}", row["trials"][0]["run"].as_str().unwrap()), 0, &["die on reading"]);
+    let replayed = folder.json(&format!("events {}", row["trials"][0]["run"].as_str().unwrap()), 0);
+    assert_eq!(replayed.iter().filter(|event| event["fields"]["cause"] == "mark").count(), 3);
 }
 
 #[test]
 #[ignore = "slow: it measures two systems"]
 fn haproxy_spreads_a_request_only_if_it_is_told_to_retry() {
     needs_programs!();
-    let Some(folder) = behind("haproxy", "") else { return };
+    let Some(folder) = behind_haproxy("") else { return };
     assert_eq!(fallen(&poison(&folder, ".", 0), "GET"), 1);
     let row =
-        poison(&behind("haproxy", "  retry-on all-retryable-errors\n  option redispatch 1").unwrap(), ".", 1);
+        poison(&behind_haproxy("  retry-on all-retryable-errors\n  option redispatch 1\n").unwrap(), ".", 1);
     assert_eq!(fallen(&row, "POST"), 3);
     assert_eq!(row["remedies"][0]["then"]["falls"].as_array().unwrap().len(), 1);
 }
@@ -115,13 +98,7 @@ fn a_redelivered_message_takes_each_consumer_again_and_again() {
     if is_missing("redis") {
         return;
     }
-    let read = |name: &str| {
-        std::fs::read_to_string(format!(
-            "{}/../scenarios/survive/systems/pipeline/{name}",
-            env!("CARGO_MANIFEST_DIR")
-        ))
-        .unwrap()
-    };
+    let read = |name: &str| read(&format!("../scenarios/survive/systems/pipeline/{name}"));
     let compose = read("compose.yaml")
         .replace("${BUG:-pending}", "none")
         .replace("app.py consumer", "app.py consumer, deploy: { replicas: 2 }");
@@ -142,6 +119,8 @@ fn a_replicated_write_takes_the_quorum() {
     let row = poison(&Folder::with(&[]), path, 1);
     let worst = &row["trials"][0];
     assert_eq!(worst["back"], "no", "{row}");
+    // The next write differs only in its last digit, which Base64 spreads over two letters.
+    assert!(!row.to_string().contains("retry\":"), "{row}");
     assert!(worst["falls"][1]["carrier"]["replication"].is_string(), "{row}");
 }
 

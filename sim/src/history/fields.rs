@@ -23,10 +23,12 @@ pub enum Down {
     Abort,
     /// It restarted itself.
     Restart,
+    /// It read the mark of a fault `deadly`.
+    Mark,
 }
 
 impl Down {
-    const ALL: [Self; 8] = [
+    const ALL: [Self; 9] = [
         Self::Crash,
         Self::PowerLoss,
         Self::Panic,
@@ -35,6 +37,7 @@ impl Down {
         Self::Returned,
         Self::Abort,
         Self::Restart,
+        Self::Mark,
     ];
 }
 
@@ -49,6 +52,7 @@ impl fmt::Display for Down {
             Self::Returned => "returned",
             Self::Abort => "abort",
             Self::Restart => "restart",
+            Self::Mark => "mark",
         })
     }
 }

@@ -395,7 +395,7 @@ pub(crate) fn halt(node: NodeIndex, cause: Down) -> bool {
             net::process_ended(kernel, node);
         }
         let wait = match cause {
-            Down::Panic | Down::OutOfMemory | Down::Returned | Down::Abort => {
+            Down::Panic | Down::OutOfMemory | Down::Returned | Down::Abort | Down::Mark => {
                 kernel.node(node).supervisor.ended(now_ns)
             }
             Down::Restart => Some(RESTART),

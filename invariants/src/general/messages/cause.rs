@@ -398,7 +398,7 @@ impl Troubles {
         };
         let is_killed = exits.next().is_some_and(|exit| match exit.cause {
             Down::OutOfMemory => is_pressed(exit),
-            cause => matches!(cause, Down::Crash | Down::PowerLoss | Down::Stop),
+            cause => matches!(cause, Down::Crash | Down::PowerLoss | Down::Stop | Down::Mark),
         });
         match sent.hop {
             Hop::SentUnconfirmed if is_killed => Some(Loss::NotOwed),

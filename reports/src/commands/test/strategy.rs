@@ -162,7 +162,6 @@ fn families(class: FaultClass, load: Load, is_kubernetes: bool) -> &'static [Fam
         FaultClass::Disks => &[Family::Disks],
         FaultClass::Clocks => &[Family::Clocks],
         FaultClass::Poison => &[Family::Poison],
-        FaultClass::Config => &[Family::Config],
         _ => &[],
     }
 }
@@ -236,10 +235,7 @@ mod tests {
     #[test]
     fn a_class_of_faults_gets_only_the_strategies_that_can_inject_it() {
         assert_eq!(names(Load::Clients, &[Partitions]), ["seeds", "survey of partitions", "sweep"]);
-        assert_eq!(
-            names(Load::Requests, &[Partitions, Config]),
-            ["shared causes", "survey of cut-links", "survey of config"]
-        );
+        assert_eq!(names(Load::Requests, &[Partitions, Config]), ["shared causes", "survey of cut-links"]);
         assert_eq!(names(Load::Messages, &[Poison]), ["shared causes", "poison"]);
         assert_eq!(names(Load::Own, &[Poison, Config]), ["shared causes"]);
     }

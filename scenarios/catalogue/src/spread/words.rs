@@ -66,7 +66,7 @@ pub fn back(trial: &Trial) -> String {
             format!("it came back unaided after {} s", after_ns.div_ceil(1_000_000_000).max(1))
         }
         Back::Partly | Back::No if loops => {
-            format!("it didn't come back: replicas still fell after each restart {watched:.0} s later")
+            format!("it still fell after each restart {watched:.0} s later")
         }
         Back::Partly => format!("it came back only in part within {watched:.0} s"),
         Back::No => format!("it didn't come back within {watched:.0} s"),
@@ -191,9 +191,19 @@ pub fn lines(row: &Row, call: &str) -> Vec<String> {
         worst.run.as_ref().map(|run| format!(": {call} replay {run}")).unwrap_or_default()
     ));
     lines.extend(pushed(row));
-    let others = row.trials[1..].iter().filter(|trial| trial.push.is_none());
-    lines
-        .extend(others.map(|trial| format!("also, {}: {}, and {}", trial.event, fallen(trial), back(trial))));
+    // Of runs that differ only by the replicas which they spare, the worst stands for all.
+    let is_first = |(index, trial): &(usize, &Trial)| {
+        row.trials[..*index].iter().all(|one| (&one.event, &one.roles) != (&trial.event, &trial.roles))
+    };
+    let others = row
+        .trials
+        .iter()
+        .enumerate()
+        .skip(1)
+        .filter(is_first)
+        .map(|(_, trial)| trial)
+        .filter(|trial| trial.push.is_none());
+    lines.extend(others.map(|one| format!("also, {}: {}, and {}", one.event, fallen(one), back(one))));
     lines.extend(
         (row.untried > 0).then(|| {
             format!("a longer `--time-limit` would make {}", counted(row.untried as u64, "more run"))

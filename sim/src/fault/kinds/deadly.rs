@@ -50,7 +50,7 @@ pub(in crate::fault) const KIND: Kind = Kind {
     ],
     outage: Outage::Down,
     takes_down: false,
-    excuses: Some(Down::Abort),
+    excuses: Some(Down::Mark),
     effect: Effect::new(Counted::Calls, "met", "read of the mark", "reads of the mark"),
 };
 

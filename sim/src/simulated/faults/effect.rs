@@ -69,7 +69,8 @@ pub(crate) fn strikes(fault: u32) {
 
 /// A process ended.
 pub(super) fn process_ended(node: NodeIndex, cause: Down) {
-    let by_a_fault = matches!(cause, Down::Crash | Down::PowerLoss | Down::Stop | Down::OutOfMemory);
+    let by_a_fault =
+        matches!(cause, Down::Crash | Down::PowerLoss | Down::Stop | Down::OutOfMemory | Down::Mark);
     ACTIVE.with_borrow_mut(|active| {
         for effects in active.values_mut() {
             let counts = effects.counted == Counted::Exits && effects.nodes.contains(&node);

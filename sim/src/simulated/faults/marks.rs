@@ -24,7 +24,7 @@ pub(crate) struct Marks {
 
 struct Mark {
     fault: u32,
-    forms: BTreeSet<Vec<u8>>,
+    forms: BTreeSet<Form>,
     kills: bool,
     /// The processes and sources that the history has.
     recorded: BTreeSet<(u32, Vec<NodeIndex>, String)>,
@@ -50,20 +50,53 @@ impl Marks {
     }
 }
 
-/// The bytes that stand for `mark` in text, in hexadecimal digits, and at each place in Base64.
-fn forms(mark: &[u8]) -> BTreeSet<Vec<u8>> {
+/// The bytes that stand for a mark.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Form {
+    core: Vec<u8>,
+    /// In Base64, a letter at each end may also have bits of a neighbour. These are all that it can be, or none.
+    ends: [BTreeSet<u8>; 2],
+}
+
+/// Those of `mark` in text, in hexadecimal digits, and at each place in Base64.
+fn forms(mark: &[u8]) -> BTreeSet<Form> {
     let digits = String::from_iter(mark.iter().map(|byte| format!("{byte:02x}")));
-    let mut all = BTreeSet::from([mark.to_vec(), digits.to_uppercase().into(), digits.into()]);
+    let plain = [mark.to_vec(), digits.to_uppercase().into(), digits.into()];
+    let mut all = BTreeSet::from(plain.map(|core| Form { core, ends: Default::default() }));
     for (engine, before) in
-        [STANDARD_NO_PAD, URL_SAFE_NO_PAD].iter().flat_map(|one| (0..3).map(move |n| (one, n)))
+        [STANDARD_NO_PAD, URL_SAFE_NO_PAD].iter().flat_map(|one| (0..3_usize).map(move |n| (one, n)))
     {
-        let encoded = engine.encode([&[0; 2][..before], mark].concat());
-        // The letters at both ends also depend on the neighbours.
-        let own = (before * 8_usize).div_ceil(6)..(before + mark.len()) * 8 / 6;
-        all.extend(encoded.as_bytes().get(own).map(<[u8]>::to_vec));
+        let between = |byte: u8| engine.encode([&[byte; 2][..before], mark, &[byte]].concat()).into_bytes();
+        let bits = [before * 8, (before + mark.len()) * 8];
+        let ends = bits
+            .map(|bit| (0..=u8::MAX).filter(|_| bit % 6 != 0).map(|byte| between(byte)[bit / 6]).collect());
+        all.extend(
+            between(0).get(bits[0].div_ceil(6)..bits[1] / 6).map(|core| Form { core: core.to_vec(), ends }),
+        );
     }
-    all.retain(|form| !form.is_empty());
+    all.retain(|form| !form.core.is_empty());
     all
+}
+
+impl Form {
+    fn len(&self) -> usize {
+        self.core.len() + self.ends.iter().filter(|letters| !letters.is_empty()).count()
+    }
+
+    fn is_in(&self, bytes: &[u8]) -> bool {
+        let fits = |letters: &BTreeSet<u8>, at: Option<usize>| {
+            letters.is_empty() || at.and_then(|at| bytes.get(at)).is_some_and(|byte| letters.contains(byte))
+        };
+        let (finder, mut from) = (memchr::memmem::Finder::new(&self.core), 0);
+        // The places of the core may overlap.
+        while let Some(at) = finder.find(&bytes[from..]).map(|at| from + at) {
+            if fits(&self.ends[0], at.checked_sub(1)) && fits(&self.ends[1], Some(at + self.core.len())) {
+                return true;
+            }
+            from = at + 1;
+        }
+        false
+    }
 }
 
 impl Mark {
@@ -73,7 +106,7 @@ impl Mark {
             let rest = form.len() - 1;
             let seam =
                 [&before[before.len().saturating_sub(rest)..], &bytes[..bytes.len().min(rest)]].concat();
-            [&seam[..], bytes].iter().any(|part| memchr::memmem::find(part, form).is_some())
+            form.is_in(&seam) || form.is_in(bytes)
         })
     }
 }
@@ -114,7 +147,7 @@ pub(crate) fn read(
     if dies {
         kernel.control(move || {
             if kernel::with(|kernel| kernel.node(node).incarnation) == process {
-                kernel::stop(node, Down::Abort);
+                kernel::stop(node, Down::Mark);
             }
         });
     }
@@ -150,7 +183,7 @@ mod tests {
     fn a_mark_is_found_at_each_place_of_base64_and_in_hexadecimal_digits() {
         let mark = mark("order-4711?");
         for before in ["", "{", "{\"", "{\"a"] {
-            for (text, is_there) in [("order-4711?", true), ("order-4712?", false)] {
+            for (text, is_there) in [("order-4711?", true), ("order-4711>", false), ("/rder-4711?", false)] {
                 for engine in [STANDARD_NO_PAD, URL_SAFE_NO_PAD] {
                     let encoded = engine.encode(format!("{before}{text}\u{ff}}}"));
                     assert_eq!(mark.is_in(b"", encoded.as_bytes()), is_there, "{before}{text}");
