@@ -3,10 +3,12 @@
 use super::course::{Course, Recorder};
 use crate::SECOND_NS;
 use crate::roles::Link;
+use crate::seen::{Watcher, Watching};
 use crate::start::Start;
 use crate::system::{System, unshared};
 use anyhow::Result;
 use invariants::messages::{POISON, REFUSE_WRITES, SECOND_CONSUMER, TAKE_TURNS};
+use sim::history::Observer;
 use sim::net::tap::Written;
 use sim::world;
 use std::collections::BTreeSet;
@@ -31,13 +33,19 @@ pub fn start(system: &mut System<'_>) -> Result<Result<Start, String>> {
     let reader = move |Written { caller, callee, .. }: Written<'_>| {
         heard.lock().unwrap_or_else(PoisonError::into_inner).insert([caller, callee]);
     };
+    let watching = Arc::new(Mutex::new(Watching::for_script(plan, &system.idle)));
     system.limited(&Arc::default(), |limits| {
         let taps: (world::Listener, sim::net::tap::Reader) = (Box::new(|_, _| {}), Box::new(reader));
-        world::run_tapped(plan, system.stack.clone(), vec![Box::new(Recorder(course.clone()))], limits, taps)
+        let observers: Vec<Box<dyn Observer>> =
+            vec![Box::new(Recorder(course.clone())), Box::new(Watcher(watching.clone()))];
+        world::run_tapped(plan, system.stack.clone(), observers, limits, taps)
     })??;
     let course = unshared(course);
     let Some(learned_ns) = course.learned_ns else {
-        return Ok(Err(course.unfollowed.unwrap_or_else(|| "no message flows".to_owned())));
+        let endings = unshared(watching).logs.endings;
+        let failure =
+            endings.iter().rfind(|one| !one.is_success).map(|one| format!("{} ends: {}", one.node, one.why));
+        return Ok(Err(failure.or(course.unfollowed).unwrap_or_else(|| "no message flows".to_owned())));
     };
     let nodes = unshared(pairs).into_iter().map(|pair| pair.map(|node| &plan.nodes[node.0 as usize]));
     let links = nodes.filter(|[from, _]| !from.is_client()).map(|[from, to]| Link::new(&from.role, &to.role));
