@@ -53,7 +53,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("system", &["sim"]),
     ("invariants", &["sim"]),
     ("scenarios", &["sim", "linux", "invariants"]),
-    ("scenarios/catalogue", &["invariants"]),
+    ("scenarios/catalogue", &["sim", "invariants"]),
     ("scenarios/import", &["sim", "images", "scenarios", "programs", "judge"]),
     (
         "scenarios/judge",
@@ -66,7 +66,7 @@ const IMPORTS: &[(&str, &[&str])] = &[
     ("scenarios/users", &["decode", "openapi"]),
     ("reports/render", &["sim"]),
     ("reports/test", &[]),
-    ("reports/review", &["sim", "scenarios", "invariants", "render"]),
+    ("reports/review", &["sim", "scenarios", "invariants", "catalogue", "render"]),
     (
         "reports",
         &[
