@@ -53,7 +53,8 @@ fn a_program_dies_of_a_mark_in_its_own_file_and_only_while_that_is_deadly() {
         [[fault]]\nname = 'bug'\nat = '2500ms'\nfor = '2s'\ninject.deadly = { role = 'store', mark = 'order-4711' }\n";
     let folder =
         Folder::with(&[("s.toml", scenario), ("short.toml", &scenario.replace("'order-4711'", "'47'"))]);
-    folder.says("run s.toml", 0, &["store-1 dies on reading `order-4711`"]);
+    // Without a request, no run is a pass.
+    folder.says("run s.toml", 4, &["store fell: the file /log gave it to store-1, also after each restart"]);
     let events = folder.json("events latest", 0);
     let seconds = |kind: &str| {
         let own = events.iter().filter(|event| event["kind"] == kind);

@@ -87,11 +87,12 @@ fn carrier(carrier: &Carrier) -> String {
 
 /// Who carried a deadly request to whom: `proxy-1 passed it on to web-1 and web-2`.
 pub fn carried(trial: &Trial) -> Option<String> {
-    let first = trial.falls.iter().filter_map(|fall| Some((carrier(fall.carrier.as_ref()?), "", fall)));
-    let later = trial
-        .falls
-        .iter()
-        .filter_map(|fall| Some((carrier(fall.again.as_ref()?), " after each restart", fall)));
+    let first = trial.falls.iter().filter_map(|fall| {
+        let when = if fall.again == fall.carrier { ", also after each restart" } else { "" };
+        Some((carrier(fall.carrier.as_ref()?), when, fall))
+    });
+    let later = trial.falls.iter().filter(|fall| fall.again != fall.carrier);
+    let later = later.filter_map(|fall| Some((carrier(fall.again.as_ref()?), " after each restart", fall)));
     let mut all: Vec<(String, &str, Vec<String>)> = Vec::new();
     for (how, when, fall) in first.chain(later) {
         match all.iter_mut().find(|known| (&known.0, known.1) == (&how, when)) {
