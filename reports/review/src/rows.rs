@@ -92,6 +92,7 @@ fn trial(event: &str, plan: &Plan, outcome: &Outcome, sets: &[Set]) -> Option<Tr
             replicas: *replicas,
             event: event.to_owned(),
             falls,
+            dragged: Vec::new(),
             push: None,
             losses,
             seed: plan.seed,

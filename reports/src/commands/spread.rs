@@ -159,7 +159,7 @@ impl Measured {
                 _ => CaseResult::Skipped(words::absence(row)),
             };
             for trial in
-                row.trials.iter().filter(|trial| self.limit.is_some_and(|most| trial.fallen() > most))
+                row.trials.iter().filter(|trial| self.limit.is_some_and(|most| trial.most_fallen() > most))
             {
                 let mut finding = self.finding(program, row, trial, &file);
                 let acceptance = Acceptance::new(&self.name, [finding.key.clone()]);

@@ -83,6 +83,9 @@ pub struct Trial {
     pub event: String,
     /// The replicas that fell, in that order, each once.
     pub falls: Vec<Fall>,
+    /// The other sets of which replicas fell in its wake.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub dragged: Vec<Dragged>,
     /// How far a wrong value got.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub push: Option<Push>,
@@ -94,6 +97,17 @@ pub struct Trial {
     pub seed: u64,
     /// The stored run, which `replay` takes.
     pub run: Option<String>,
+}
+
+/// A set of replicas that a cause doesn't hit itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Dragged {
+    /// Its roles.
+    pub roles: Vec<String>,
+    /// The number of its replicas.
+    pub replicas: usize,
+    /// The number of those that fell.
+    pub fallen: usize,
 }
 
 /// A replica that fell.
@@ -128,6 +142,8 @@ pub enum Carrier {
     Delivery(String),
     /// The same again.
     Redelivery(String),
+    /// A store in which it is kept, and from which replicas read it to serve requests.
+    Store(String),
     /// Another replica.
     Replication(String),
     /// A file of its own.
@@ -211,12 +227,20 @@ impl Trial {
         self.falls.len()
     }
 
+    /// The most replicas of one set that fell.
+    pub fn most_fallen(&self) -> usize {
+        self.dragged.iter().map(|set| set.fallen).fold(self.fallen(), usize::max)
+    }
+
     /// How bad it is, for comparisons.
     pub fn harm(&self) -> impl Ord + use<> {
         let lasts = if matches!(self.back, Back::Unaided(_)) { Back::NeverDown } else { self.back };
         let percent_failed = 100 * self.losses.failed / self.losses.sent.max(1);
         // That the only replica falls shows no spread.
-        let spread = (self.fallen() > 1).then(|| 100 * self.fallen() / self.replicas.max(1));
+        let sets =
+            self.dragged.iter().map(|set| (set.fallen, set.replicas)).chain([(self.fallen(), self.replicas)]);
+        let spread =
+            sets.filter(|(fallen, _)| *fallen > 1).map(|(fallen, all)| 100 * fallen / all.max(1)).max();
         (lasts == Back::No, spread, self.losses.writes > 0, lasts, percent_failed / 5, self.fallen())
     }
 }

@@ -131,13 +131,24 @@ impl Role {
 
     /// Whether `other` runs the same program in the same way, as `app1` and `app2` or `blue` and `green` do.
     pub fn is_twin_of(&self, other: &Self) -> bool {
-        let plain = |text: &str| text.replace(|letter: char| letter.is_ascii_digit(), "");
-        let manner = |role: &Self| [&role.run, &role.env].map(|text| plain(&text.replace(&role.name, "")));
+        self.runs_like(other) && self.unnamed(&self.env) == other.unnamed(&other.env)
+    }
+
+    /// The same, whatever their variables are.
+    pub(crate) fn runs_like(&self, other: &Self) -> bool {
         // Each service is built in a folder with its name.
         let has_same_files = self.sources == other.sources
-            || plain(&self.name) == plain(&other.name)
-                && plain(&self.sources.concat()) == plain(&other.sources.concat());
-        self.name != other.name && self.is_program && has_same_files && manner(self) == manner(other)
+            || without_digits(&self.name) == without_digits(&other.name)
+                && without_digits(&self.sources.concat()) == without_digits(&other.sources.concat());
+        self.name != other.name
+            && self.is_program
+            && has_same_files
+            && self.unnamed(&self.run) == other.unnamed(&other.run)
+    }
+
+    /// `text` without its name, and without numbers.
+    fn unnamed(&self, text: &str) -> String {
+        without_digits(&text.replace(&self.name, ""))
     }
 
     /// The part of the work that its name and settings say it does.
@@ -184,6 +195,10 @@ impl Role {
     pub(crate) fn settings(&self, revealed: &BTreeMap<String, String>) -> Vec<misconfig::Setting> {
         misconfig::settings(|key| revealed.get(&self.key(key)).map_or("", String::as_str))
     }
+}
+
+fn without_digits(text: &str) -> String {
+    text.replace(|letter: char| letter.is_ascii_digit(), "")
 }
 
 /// The numbers in `text` that say which part of the work is done, as in `SHARD=2` and `api-v2`.

@@ -28,11 +28,15 @@ fn listed(mut names: Vec<String>) -> String {
 
 /// `3 of 3 replicas of web fell`.
 pub fn fallen(trial: &Trial) -> String {
-    match (trial.replicas, trial.fallen(), roles(&trial.roles)) {
-        (1, 0, roles) => format!("the one replica of {roles} stayed up"),
-        (1, _, roles) => format!("the one replica of {roles} fell"),
-        (replicas, fallen, roles) => format!("{fallen} of {replicas} replicas of {roles} fell"),
-    }
+    let some = |fallen: usize, replicas: usize, of: &[String]| match replicas {
+        1 => format!("the one replica of {}", roles(of)),
+        _ => format!("{fallen} of {replicas} replicas of {}", roles(of)),
+    };
+    let verb = if (trial.replicas, trial.fallen()) == (1, 0) { "stayed up" } else { "fell" };
+    let own = format!("{} {verb}", some(trial.fallen(), trial.replicas, &trial.roles));
+    let dragged =
+        listed(trial.dragged.iter().map(|set| some(set.fallen, set.replicas, &set.roles)).collect());
+    if dragged.is_empty() { own } else { format!("{own}, and then {dragged} fell") }
 }
 
 /// `12 of 240 requests failed`; `None` if none did.
@@ -80,6 +84,7 @@ fn carrier(carrier: &Carrier) -> String {
         Carrier::Proxy(node) => format!("{node} passed it on"),
         Carrier::Delivery(node) => format!("{node} delivered it"),
         Carrier::Redelivery(node) => format!("{node} redelivered it"),
+        Carrier::Store(node) => format!("{node} returned it"),
         Carrier::Replication(node) => format!("{node} replicated it"),
         Carrier::File(path) => format!("the file {path} gave it"),
     }
@@ -150,6 +155,9 @@ pub fn advice(row: &Row) -> Option<String> {
     let mut carriers = worst.falls.iter().flat_map(|fall| fall.again.iter().chain(&fall.carrier));
     let untried = carriers.find_map(|carrier| match carrier {
         Carrier::Redelivery(_) => Some("limit the deliveries of a message, and set it aside after those"),
+        Carrier::Store(_) => {
+            Some("let a replica start and serve without a stored entry that it can't process")
+        }
         Carrier::Retry(_) => Some("limit the retries of a request whose connection breaks"),
         Carrier::Proxy(_) if worst.fallen() > 1 => {
             Some("let no request whose connection breaks go to a further replica")

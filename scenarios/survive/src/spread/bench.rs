@@ -3,15 +3,15 @@
 pub(super) use super::course::ReplicaSet;
 use super::course::{Course, Recorder};
 use crate::cluster::stand_ins;
-use crate::question::Question;
-use crate::roles::{self, Role};
+use crate::question::{Kind, Question};
+use crate::roles::{self, Restart, Role};
 use crate::seen::{Seen, Watcher, Watching};
 use crate::start::Start;
 use crate::system::{Activity, System, unshared};
 use crate::targets::Targets;
 use crate::timetable;
 use anyhow::Result;
-use catalogue::spread::Trial;
+use catalogue::spread::{Back, Dragged, Trial, words};
 use invariants::effects::Damage;
 use invariants::outage::Window;
 use scenarios::campaign::Campaign;
@@ -21,8 +21,11 @@ use sim::description::{self, Work, Workload};
 use sim::fault::{Deadly, Fault, Inject};
 use sim::history::Observer;
 use sim::plan::Plan;
-use std::sync::{Arc, Mutex};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, OnceLock};
 
+/// The seconds of the run that shows which processes end without any fault.
+const CALM: u64 = 70;
 /// Why a cause has no run.
 pub(super) const OUT_OF_TIME: &str = "the time was up";
 
@@ -33,6 +36,8 @@ pub(super) struct Bench<'a> {
     pub(super) campaign: Campaign,
     /// The roles that serve.
     pub(super) roles: Vec<Role>,
+    /// By role, how often one of its processes ends by itself without any fault, once a run has shown that.
+    usual_exits: OnceLock<BTreeMap<String, usize>>,
 }
 
 /// Why a run tells nothing. Other runs may.
@@ -61,7 +66,13 @@ pub(super) struct Ran {
 
 impl<'a> Bench<'a> {
     pub(super) fn new(system: &'a System<'a>, start: &'a Start, campaign: Campaign) -> Self {
-        Self { system, start, campaign, roles: roles::serving(&system.plan, &system.idle) }
+        Self {
+            system,
+            start,
+            campaign,
+            roles: roles::serving(&system.plan, &system.idle),
+            usual_exits: OnceLock::new(),
+        }
     }
 
     /// The plan without faults.
@@ -103,7 +114,8 @@ impl<'a> Bench<'a> {
         sets.iter().map(|set| ReplicaSet::of(set.iter().copied())).collect()
     }
 
-    /// Whether two roles differ only by their names. Unless those are numbered, others must use them in the same way.
+    /// Whether two roles do the same work. Their names are numbered, or others use them in the same way. With both, their variables
+    /// may have other values.
     fn are_twins(&self, one: &Role, other: &Role) -> bool {
         let callers = |role: &Role| {
             let links = self.start.links.iter().filter(|link| link.to == role.name && link.from != role.name);
@@ -113,10 +125,12 @@ impl<'a> Bench<'a> {
             [one, other].map(|role| role.name.trim_end_matches(|sign: char| sign.is_ascii_digit()));
         let is_used_alike = !callers(one).is_empty() && callers(one) == callers(other);
         // Two stores have other data, unless they form a cluster.
-        one.is_twin_of(other)
-            && !one.is_store()
-            && one.shares() == other.shares()
-            && (stem == other_stem || is_used_alike)
+        let is_alike = match (stem == other_stem, is_used_alike) {
+            (true, true) => one.runs_like(other),
+            (false, false) => false,
+            _ => one.is_twin_of(other),
+        };
+        is_alike && !one.is_store() && one.shares() == other.shares()
     }
 
     /// The results of `work` for those `items` that begin in time, in their order. The inner error says why one tells nothing.
@@ -147,8 +161,31 @@ impl<'a> Bench<'a> {
         (plan, slots[0])
     }
 
-    /// Asks `question` of `base` in a run that is stored.
+    /// Asks `question` of `base` in a run that is stored. A process that ends about as often without it hasn't fallen.
     pub(super) fn run(&self, question: &Question, base: &Plan) -> Result<Ran> {
+        let mut ran = self.run_as_it_is(question, base)?;
+        for (role, node) in self.roles.iter().flat_map(|role| role.nodes.iter().map(move |node| (role, node)))
+        {
+            let exits = ran.course.own_exits(node, ran.window);
+            if exits > 0 && self.usual_exits().get(&role.name).is_some_and(|usual| exits <= 2 * usual) {
+                ran.course.forgive(node);
+            }
+        }
+        Ok(ran)
+    }
+
+    fn usual_exits(&self) -> &BTreeMap<String, usize> {
+        self.usual_exits.get_or_init(|| {
+            let question = Question::new(Kind::Poison, &[], "there is no fault".to_owned()).lasting(CALM);
+            // Without that run, each end counts.
+            let Ok(ran) = self.run_as_it_is(&question, self.plan()) else { return BTreeMap::new() };
+            let most =
+                |role: &Role| role.nodes.iter().map(|node| ran.course.own_exits(node, ran.window)).max();
+            self.roles.iter().filter_map(|role| Some((role.name.clone(), most(role)?))).collect()
+        })
+    }
+
+    fn run_as_it_is(&self, question: &Question, base: &Plan) -> Result<Ran> {
         let (system, (plan, slot)) = (self.system, self.planned(question, base));
         Activity::own().set(format!("measuring: {}", question.name));
         let course = Arc::new(Mutex::new(Course::new(&plan)));
@@ -185,10 +222,41 @@ impl<'a> Bench<'a> {
         if ran.course.losses(ran.window).is_none() {
             return Err(Void("no request or message came during its run".to_owned()).into());
         }
-        let mut trial =
-            ran.course.trial(&set, ran.window, roles.iter().all(|role| self.start.workers.contains(role)));
+        let of = |set: &ReplicaSet| {
+            ran.course.trial(set, ran.window, set.roles.iter().all(|role| self.start.workers.contains(role)))
+        };
+        let mut trial = of(&set);
+        let others = self
+            .replica_sets()
+            .into_iter()
+            .filter(|other| other.roles.iter().all(|role| !roles.contains(role)));
+        for other in others.map(|other| of(&other)).filter(|other| other.fallen() > 0) {
+            trial.back = trial.back.max(other.back);
+            if other.losses.lasting_share > trial.losses.lasting_share {
+                trial.losses = other.losses;
+            }
+            trial.dragged.push(Dragged {
+                fallen: other.fallen(),
+                roles: other.roles,
+                replicas: other.replicas,
+            });
+        }
         trial.losses.writes = ran.lost;
         Ok(Trial { event, seed: ran.seed, run: ran.run.clone(), ..trial })
+    }
+
+    /// The plan in which the roles that stay down in `trial` have a restart policy, with words for that.
+    pub(super) fn with_restarts(&self, trial: &Trial) -> Option<(String, Plan)> {
+        let has_fallen = |role: &String| {
+            trial.roles.contains(role) || trial.dragged.iter().any(|set| set.roles.contains(role))
+        };
+        let roles =
+            self.roles.iter().filter(|role| has_fallen(&role.name) && role.restart != Restart::Always);
+        let (names, mut plan) =
+            (Vec::from_iter(roles.clone().map(|role| role.name.clone())), self.plan().clone());
+        plan.settings.extend(roles.map(|role| (role.key("restart"), "docker".to_owned())));
+        (trial.back >= Back::Partly && !names.is_empty())
+            .then(|| (format!("set `restart: always` for {}", words::roles(&names)), plan))
     }
 
     fn lost_writes(&self, seen: &Seen) -> u64 {

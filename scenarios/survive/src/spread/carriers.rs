@@ -3,6 +3,7 @@
 use super::course::{Sighting, Source};
 use crate::roles::{Link, Role};
 use catalogue::spread::{Carrier, Trial};
+use programs::known_products::Kind;
 use std::collections::BTreeSet;
 
 /// Gives the falls of `trial` their carriers. `serving` has no clients and jobs, and `sender` is the node that has made the request,
@@ -25,10 +26,15 @@ pub(super) fn name(
                 let is_again = seen[..index].iter().any(|one| one.kills && is_from(one, peer));
                 let is_fetched = role(peer).is_some_and(Role::is_store)
                     || links.contains(&Link::new(&name(&death.node), &name(peer)));
+                let is_broker = role(peer)
+                    .and_then(|role| role.instance.as_ref())
+                    .is_some_and(|it| it.kind() == Kind::Broker);
+                let serves = !is_broker && links.iter().any(|link| link.to == name(&death.node));
                 let carrier = match (name(peer) == name(sender) || role(peer).is_none(), is_fetched, is_again)
                 {
                     (true, _, false) => Carrier::Client,
                     (true, _, true) => Carrier::Retry,
+                    (false, true, _) if serves => Carrier::Store,
                     (false, true, false) => Carrier::Delivery,
                     (false, true, true) => Carrier::Redelivery,
                     (false, false, _) => Carrier::Proxy,

@@ -67,10 +67,15 @@ pub(super) struct Course {
     /// By node, when its processes fell, and when they started.
     falls: BTreeMap<String, Vec<u64>>,
     boots: BTreeMap<String, Vec<u64>>,
+    /// Those of the falls that no fault has made itself.
+    exits: BTreeMap<String, Vec<u64>>,
     /// The nodes that have started with a wrong value, and when they first did.
     pub(super) misconfigured: BTreeMap<String, u64>,
     pub(super) sightings: Vec<Sighting>,
     messages: BTreeMap<u64, Message>,
+    /// The brokers of a pipeline's flows, and their effects.
+    brokers: BTreeSet<String>,
+    effects: Vec<String>,
     /// When the flows of a pipeline were learned, their producers, and else why there are none.
     pub(super) learned_ns: Option<u64>,
     pub(super) producers: BTreeSet<String>,
@@ -109,15 +114,18 @@ impl Course {
         let (falls, boots, sightings, messages, learned_ns, producers, unfollowed) = Default::default();
         let (nodes, requests) =
             (plan.nodes.iter().map(|node| node.name.clone()).collect(), Requests::new(plan));
-        let misconfigured = BTreeMap::new();
+        let (exits, misconfigured, brokers, effects) = Default::default();
         Self {
             nodes,
             requests,
             falls,
             boots,
+            exits,
             misconfigured,
             sightings,
             messages,
+            brokers,
+            effects,
             learned_ns,
             producers,
             unfollowed,
@@ -131,7 +139,11 @@ impl Course {
             Fact::Boot { .. } => self.boots.entry(node()).or_default().push(event.at_ns),
             // Operators stop and restart processes.
             Fact::Exit { cause: Down::Stop | Down::Restart | Down::Crash } => {}
-            Fact::Exit { .. } => self.falls.entry(node()).or_default().push(event.at_ns),
+            Fact::Exit { cause } => {
+                self.falls.entry(node()).or_default().push(event.at_ns);
+                let is_own = !matches!(cause, Down::Mark | Down::PowerLoss);
+                self.exits.entry(node()).or_default().extend(is_own.then_some(event.at_ns));
+            }
             Fact::Note { text } if text == programs::misconfig::STARTED => {
                 self.misconfigured.entry(node()).or_insert(event.at_ns);
             }
@@ -140,6 +152,7 @@ impl Course {
                 let source = peer.unwrap_or_else(|| Source::File(file.clone()));
                 self.sightings.push(Sighting { at_ns: event.at_ns, node: node(), source, kills: *kills });
             }
+            Fact::Hop { step: Hop::Written | Hop::Committed, place, .. } if self.is_bookkeeping(place) => {}
             Fact::Hop { message, step, at_ns, .. } => {
                 let message = self.messages.entry(*message).or_default();
                 message.steps.extend(message.at(&[*step]).is_none().then_some((*step, *at_ns)));
@@ -147,13 +160,21 @@ impl Course {
             Fact::Tally { message, times: 0, .. } => {
                 self.messages.entry(*message).or_default().lacks_effect = true
             }
-            Fact::Flow { producer, .. } => {
+            Fact::FlowEffect { effect, .. } => self.effects.push(effect.clone()),
+            Fact::Flow { producer, broker, .. } => {
+                self.brokers.extend(sim::stack::listed_roles(broker).map(str::to_owned));
                 self.learned_ns.get_or_insert(event.at_ns);
                 self.producers.extend(sim::stack::listed_roles(producer).map(str::to_owned));
             }
             Fact::Unfollowed { reason, .. } => _ = self.unfollowed.get_or_insert_with(|| reason.clone()),
             _ => {}
         }
+    }
+
+    /// Whether a write to `place` is a framework's note at its broker, and no work.
+    fn is_bookkeeping(&self, place: &str) -> bool {
+        place.split_once('.').is_some_and(|(role, _)| self.brokers.contains(role))
+            && !self.effects.iter().any(|effect| effect.ends_with(place))
     }
 
     fn within<'a>(
@@ -168,6 +189,18 @@ impl Course {
             .filter(move |at_ns| (window.from_ns..window.to_ns).contains(at_ns))
     }
 
+    /// How often the process of `node` has ended by itself in `window`.
+    pub(super) fn own_exits(&self, node: &str, window: Window) -> usize {
+        Self::within(&self.exits, node, window).count()
+    }
+
+    /// Takes those ends of `node` for no falls, if it has started again after each.
+    pub(super) fn forgive(&mut self, node: &str) {
+        let (exits, last_boot) = (self.exits.get(node), self.boots.get(node).and_then(|all| all.last()));
+        let is_usual = |at_ns: &u64| exits.is_some_and(|all| all.contains(at_ns)) && last_boot > Some(at_ns);
+        self.falls.get_mut(node).into_iter().for_each(|falls| falls.retain(|at_ns| !is_usual(at_ns)));
+    }
+
     /// What has happened to `set` and to users in `window`. Requests may succeed while the work of a set that `is_worker` waits.
     pub(super) fn trial(&self, set: &ReplicaSet, window: Window, is_worker: bool) -> Trial {
         let watched = Losses { watched_seconds: seconds(window.to_ns - window.from_ns), ..Losses::default() };
@@ -178,7 +211,7 @@ impl Course {
         if down == set.replicas && (is_worker || losses.sent == 0) {
             (losses.lasting_share, losses.down_seconds) = (1.0, losses.watched_seconds);
         }
-        let up_ns = falls.iter().filter_map(|fall| self.last_boot_ns(&fall.node, window)).max();
+        let up_ns = falls.iter().filter_map(|fall| self.return_ns(&fall.node, window)).max();
         let back = match served_ns.max(up_ns) {
             _ if losses.lasting_share >= 0.5 => Back::No,
             _ if losses.lasting_share > 0.0 || down > 0 => Back::Partly,
@@ -200,8 +233,10 @@ impl Course {
         all
     }
 
-    pub(super) fn last_boot_ns(&self, node: &str, window: Window) -> Option<u64> {
-        Self::within(&self.boots, node, window).last()
+    /// When `node` starts again after its last fall in `window`.
+    fn return_ns(&self, node: &str, window: Window) -> Option<u64> {
+        let fall_ns = Self::within(&self.falls, node, window).last()?;
+        Self::within(&self.boots, node, window).find(|at_ns| *at_ns >= fall_ns)
     }
 
     /// Whether `node` is down at the end of `window`, or still falls again in its last third.
@@ -209,7 +244,7 @@ impl Course {
         let falls = Vec::from_iter(Self::within(&self.falls, node, window));
         let late_ns = window.to_ns - (window.to_ns - window.from_ns) / 3;
         falls.last().is_some_and(|last_ns| {
-            self.last_boot_ns(node, window) < Some(*last_ns) || falls.len() > 1 && *last_ns >= late_ns
+            self.return_ns(node, window).is_none() || falls.len() > 1 && *last_ns >= late_ns
         })
     }
 
@@ -293,7 +328,7 @@ impl Course {
         let marked =
             self.sightings.first().and_then(|first| sent_before(first.at_ns)).map(|(number, _)| number);
         let is_lost = |(number, one): &(&u64, &Message)| {
-            let waits = one.at(&[Hop::Left]).is_some() && one.at(&[Hop::Acknowledged, Hop::Taken]).is_none();
+            let waits = one.at(&[Hop::Left]).is_some() && one.at(&[Hop::Acknowledged]).is_none();
             Some(*number) != marked
                 && one.lacks_effect
                 && one.at(&[Hop::Confirmed, Hop::SentUnconfirmed]).is_some()

@@ -30,6 +30,8 @@ pub(super) struct Value {
     /// The first node that gets it.
     pub(super) receiver: NodeIndex,
     pub(super) at_ns: u64,
+    /// The method and the path of the request that has it, without its IDs; empty in another protocol.
+    pub(super) request: String,
     /// All nodes that get it.
     pub(super) readers: BTreeSet<NodeIndex>,
     is_repeated: bool,
@@ -43,6 +45,8 @@ pub(super) struct Search {
     /// Each value so far; `None` if it can't be a mark.
     values: BTreeMap<Vec<u8>, Option<Value>>,
     sealed: BTreeSet<Stream>,
+    /// The latest request of HTTP on each connection.
+    requests: BTreeMap<Stream, String>,
     /// The nodes that get bytes over TLS since the span began.
     pub(super) behind_tls: BTreeSet<NodeIndex>,
 }
@@ -67,6 +71,21 @@ fn values(bytes: &[u8]) -> impl Iterator<Item = Range<usize>> {
     widened.filter(|range| MARK_BYTES.contains(&range.len()))
 }
 
+/// The method and path with which `bytes` begin, if they are a request of HTTP. Parts with digits are IDs.
+fn request(bytes: &[u8]) -> Option<String> {
+    let line = std::str::from_utf8(bytes.split(|byte| *byte == b'\r').next()?).ok()?;
+    let (method, target) = line.strip_suffix(" HTTP/1.1")?.split_once(' ')?;
+    let parts = target.split('?').next()?.split('/');
+    let parts = parts.map(|part| {
+        if part.len() > 2 && part.contains(|sign: char| sign.is_ascii_digit()) || part.parse::<u8>().is_ok() {
+            "*"
+        } else {
+            part
+        }
+    });
+    Some(format!("{method} {}", Vec::from_iter(parts).join("/")))
+}
+
 /// The texts that `bytes` has in Base64. A receiver may pass them on as they are.
 fn decoded(bytes: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     let words = bytes.split(|byte| !(byte.is_ascii_alphanumeric() || b"+/".contains(byte)));
@@ -77,7 +96,14 @@ fn decoded(bytes: &[u8]) -> impl Iterator<Item = Vec<u8>> {
 
 impl Search {
     pub(super) fn new(span: Range<u64>, mask: Mask) -> Self {
-        Self { span, mask, values: BTreeMap::new(), sealed: BTreeSet::new(), behind_tls: BTreeSet::new() }
+        Self {
+            span,
+            mask,
+            values: BTreeMap::new(),
+            sealed: BTreeSet::new(),
+            requests: BTreeMap::new(),
+            behind_tls: BTreeSet::new(),
+        }
     }
 
     pub(super) fn read(
@@ -92,12 +118,14 @@ impl Search {
             return self.behind_tls.extend((at_ns >= self.span.start).then_some(receiver));
         }
         let bytes = &bytes[..bytes.len().min(SCANNED_MOST)];
+        self.requests.extend(request(bytes).map(|request| (stream, request)));
+        let request = is_callers.then(|| self.requests.get(&stream).cloned().unwrap_or_default());
         for text in decoded(bytes).chain([bytes.to_vec()]) {
-            self.note(&text, [sender, receiver], is_callers, at_ns);
+            self.note(&text, [sender, receiver], request.as_deref(), at_ns);
         }
     }
 
-    fn note(&mut self, bytes: &[u8], [sender, receiver]: [NodeIndex; 2], is_request: bool, at_ns: u64) {
+    fn note(&mut self, bytes: &[u8], [sender, receiver]: [NodeIndex; 2], request: Option<&str>, at_ns: u64) {
         for range in values(bytes) {
             let text = &bytes[range.clone()];
             match self.values.get_mut(text) {
@@ -107,7 +135,7 @@ impl Search {
                 }
                 Some(None) => {}
                 None => {
-                    let is_fit = is_request && sender != receiver && self.span.contains(&at_ns) && {
+                    let is_fit = request.is_some() && sender != receiver && self.span.contains(&at_ns) && {
                         let near =
                             &bytes[range.start.saturating_sub(NEAR)..bytes.len().min(range.end + NEAR)];
                         self.mask
@@ -116,7 +144,15 @@ impl Search {
                     };
                     let value = is_fit.then(|| {
                         let (text, readers) = (String::from_utf8_lossy(text).into_owned(), [receiver].into());
-                        Value { text, sender, receiver, at_ns, readers, is_repeated: false }
+                        Value {
+                            text,
+                            sender,
+                            receiver,
+                            at_ns,
+                            request: request.unwrap_or_default().to_owned(),
+                            readers,
+                            is_repeated: false,
+                        }
                     });
                     self.values.insert(text.to_vec(), value);
                 }
@@ -143,7 +179,7 @@ mod tests {
     fn best(mask: Mask, writes: &[(u64, u32, u32, &str)]) -> Option<String> {
         let mut search = Search::new(10..20, mask);
         for (at_ns, from, to, text) in writes {
-            search.note(text.as_bytes(), [NodeIndex(*from), NodeIndex(*to)], true, *at_ns);
+            search.note(text.as_bytes(), [NodeIndex(*from), NodeIndex(*to)], Some(""), *at_ns);
         }
         search.finish(|_| true).first().map(|value| value.text.clone())
     }

@@ -11,24 +11,29 @@ use super::bench::{Bench, OUT_OF_TIME, ReplicaSet};
 use super::carriers;
 use super::course::{Sighting, Source};
 use crate::SECOND_NS;
+use crate::cluster::stand_ins;
 use crate::question::{Harm, Kind, Question};
-use crate::roles::Link;
+use crate::roles::{Link, Role};
 use anyhow::Result;
-use catalogue::spread::{Remedy, Row, SharedCause, Trial, Unjudged, words};
-use requests::Request;
-use sim::fault::{Deadly, Inject};
+use catalogue::spread::{Carrier, Fall, Remedy, Row, SharedCause, Trial, Unjudged, words};
+use requests::{Found, Request};
+use sim::fault::{Deadly, Inject, On};
 use sim::plan::Plan;
+use std::collections::BTreeSet;
 
-/// The seconds in which a mark is followed, and those for which it stays deadly. Usual redeliveries come after 30 s.
+/// The seconds in which the mark of a read is followed, and those for which it stays deadly. Usual redeliveries come after 30 s.
 const FOLLOWED: u64 = 12;
 const WATCHED: u64 = 70;
 /// The most replicas that read a mark unharmed. A follower may pass a write to its leader, and only that replicates it.
 const SPARED_MOST: usize = 2;
 
 const UNREACHED: &str = "no marked request reaches it";
-const BEHIND_TLS: &str = "its requests come over TLS, where no mark can be seen";
+const UNREAD: &str = "no replica has read the mark while it was deadly";
+const STAND_IN: &str = "a stand-in runs for it";
+const BEHIND_TLS: &str = "it gets requests or answers over TLS, where no mark can be seen";
 const BETWEEN_MEMBERS: &str =
     "no mark is seen between its members, whose traffic may be encrypted or compressed";
+const NOT_REDELIVERED: &str = "the message isn't delivered again during the run, but may be after a longer lease, or if a replica dies in its handler";
 
 /// One request that is deadly for one set.
 #[derive(Clone, Copy)]
@@ -38,13 +43,15 @@ struct Attempt<'a> {
     /// The number of replicas that read it first, unharmed, and the time from which it kills.
     spared: usize,
     after_ns: u64,
+    /// Whether all replicas restart then.
+    restarts: bool,
 }
 
 pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
     let Some(found) = bench.each(&[()], |()| requests::find(bench))?.pop() else {
         return Ok(without_runs(OUT_OF_TIME.to_owned()));
     };
-    let (requests, behind_tls) = match found {
+    let Found { requests, untried, behind_tls } = match found {
         Ok(found) => found,
         Err(why) => return Ok(without_runs(why)),
     };
@@ -53,7 +60,7 @@ pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
     let seen =
         requests.iter().zip(&followed).filter_map(|(request, seen)| Some((request, seen.as_ref().ok()?)));
     let mut all = Vec::from_iter(
-        seen.flat_map(|(request, seen)| sets.iter().flat_map(|set| attempts(request, set, seen))),
+        seen.flat_map(|(request, seen)| sets.iter().flat_map(|set| attempts(bench, request, set, seen))),
     );
     all.sort_by_key(|attempt| attempt.spared);
     // A single replica shows no spread, so it comes last, with one request. A write may come back to it.
@@ -66,24 +73,27 @@ pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
     all.retain(|attempt| attempt.set.replicas > 1);
     all.extend(singles);
     let results = bench.each(&all, |attempt| attempt.trial(bench, bench.plan()))?;
-    let mut row = Row::of(SharedCause::Poison, results.iter().flatten().cloned().collect());
-    row.untried = all.len() - results.len();
+    // A restart that kills nobody shows that nobody reads the mark at a start.
+    let trials = results.iter().flatten().filter(|trial| trial.fallen() > 0);
+    let mut row = Row::of(SharedCause::Poison, trials.cloned().collect());
+    row.untried = untried + all.len() - results.len();
+    let unfollowed = followed.iter().find_map(|seen| seen.as_ref().err().cloned());
+    let unfollowed = unfollowed.or((followed.len() < requests.len()).then(|| OUT_OF_TIME.to_owned()));
+    row.unjudged.extend(unfollowed.map(|why| Unjudged { role: String::new(), why }));
+    row.unjudged.extend(
+        stand_ins::all(bench.plan()).into_iter().map(|role| Unjudged { role, why: STAND_IN.to_owned() }),
+    );
     for set in &sets {
-        let own = || all.iter().zip(&results).filter(|(attempt, _)| attempt.set == set);
-        let why = match own().find_map(|(_, result)| result.as_ref().err()) {
-            Some(why) => why.as_str(),
-            None if own().next().is_some() && !is_unseen_inside(bench, set, &followed) => continue,
-            None if own().next().is_some() => BETWEEN_MEMBERS,
-            None if all.iter().any(|attempt| attempt.set == set) || followed.len() < requests.len() => {
-                OUT_OF_TIME
-            }
-            None if set.nodes.iter().any(|node| behind_tls.contains(node)) => BEHIND_TLS,
-            None => followed.iter().find_map(|seen| seen.as_ref().err()).map_or(UNREACHED, String::as_str),
-        };
+        let own = (0..all.len())
+            .filter(|index| all[*index].set == set)
+            .map(|index| (&all[index], results.get(index)));
+        let is_sealed = set.nodes.iter().any(|node| behind_tls.contains(node));
+        let why = doubt(&Vec::from_iter(own), is_sealed)
+            .or(is_unseen_inside(bench, set, &followed).then_some(BETWEEN_MEMBERS));
         // What only sends marks has none to read.
-        if why != UNREACHED || requests.iter().all(|request| !set.nodes.contains(&request.sender)) {
-            row.unjudged.push(Unjudged { role: words::roles(&set.roles), why: why.to_owned() });
-        }
+        let why = why
+            .filter(|why| *why != UNREACHED || requests.iter().all(|one| !set.nodes.contains(&one.sender)));
+        row.unjudged.extend(why.map(|why| Unjudged { role: words::roles(&set.roles), why: why.to_owned() }));
     }
     let worst = all.iter().zip(&results).find(|(_, result)| result.as_ref().ok() == row.worst());
     if let Some((attempt, Ok(worst))) = worst {
@@ -95,6 +105,29 @@ pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
         tried.into_iter().flatten().filter(|one| one.then.fallen() > 0).for_each(|one| row.add_remedy(one));
     }
     Ok(row)
+}
+
+/// Why the attempts on one set, each with its result if it had the time, don't tell all. The set `is_sealed` if it gets bytes over TLS.
+fn doubt<'a>(own: &[(&Attempt<'_>, Option<&'a Result<Trial, String>>)], is_sealed: bool) -> Option<&'a str> {
+    let mut trials = Vec::new();
+    for (attempt, result) in own {
+        match result {
+            None => return Some(OUT_OF_TIME),
+            Some(Err(why)) => return Some(why),
+            Some(Ok(trial)) if trial.fallen() > 0 => trials.push(trial),
+            Some(Ok(_)) if attempt.restarts || attempt.spared > 0 => {}
+            Some(Ok(_)) => return Some(UNREAD),
+        }
+    }
+    let is_fetched_once = |trial: &&Trial| {
+        matches!(trial.falls[..], [Fall { carrier: Some(Carrier::Delivery(_)), again: None, .. }])
+    };
+    match trials.first() {
+        None => Some(if is_sealed { BEHIND_TLS } else { UNREACHED }),
+        Some(first) if trials.iter().any(|trial| trial.fallen() > 1) || first.replicas < 2 => None,
+        _ if is_sealed => Some(BEHIND_TLS),
+        _ => trials.iter().any(is_fetched_once).then_some(NOT_REDELIVERED),
+    }
 }
 
 fn without_runs(why: String) -> Row {
@@ -117,7 +150,9 @@ fn until_end(mut question: Question, after_ns: u64, deadly: Deadly) -> Question 
 
 /// Who reads the mark of `request` if nobody dies. Times count from the start of the question.
 fn follow(bench: &Bench<'_>, request: &Request) -> Result<Vec<Sighting>> {
-    let question = watching(bench, request, format!("{} has a harmless mark", request.words), FOLLOWED);
+    // Replicas may poll for what is stored.
+    let seconds = if request.writes { WATCHED } else { FOLLOWED };
+    let question = watching(bench, request, format!("{} has a harmless mark", request.words), seconds);
     let mut ran = bench.run(&question, bench.plan())?;
     let start_ns = ran.window.from_ns - request.after_ns;
     ran.course.sightings.iter_mut().for_each(|one| one.at_ns -= start_ns);
@@ -125,25 +160,38 @@ fn follow(bench: &Bench<'_>, request: &Request) -> Result<Vec<Sighting>> {
 }
 
 /// The ways in which `request` can kill `set`: at once, or only after some replicas have passed it on or stored it.
-fn attempts<'a>(request: &'a Request, set: &'a ReplicaSet, seen: &[Sighting]) -> Vec<Attempt<'a>> {
+fn attempts<'a>(
+    bench: &Bench<'_>,
+    request: &'a Request,
+    set: &'a ReplicaSet,
+    seen: &[Sighting],
+) -> Vec<Attempt<'a>> {
     // A sender that reads its own request again isn't reached by it.
     let is_reached = request.is_from_outside || !set.nodes.contains(&request.sender);
     let own = Vec::from_iter(seen.iter().filter(|one| is_reached && set.nodes.contains(&one.node)));
-    let is_from_peer = |one: &Sighting| matches!(&one.source, Source::Node(peer) if set.nodes.contains(peer));
-    let attempt = |spared: usize| {
-        let next = own.get(spared)?;
-        let after_ns = match spared.checked_sub(1).map(|last| own[last]) {
+    let readers = |count: usize| BTreeSet::from_iter(own[..count].iter().map(|one| &one.node)).len();
+    let attempt = |count: usize| {
+        let after_ns = match count.checked_sub(1).map(|last| own[last].at_ns) {
             None => request.after_ns,
-            Some(last)
-                if set.replicas < 2 || last.at_ns == next.at_ns || spared > 1 && !is_from_peer(next) =>
-            {
-                return None;
-            }
-            Some(last) => last.at_ns + 1,
+            Some(last_ns) if set.replicas < 2 || last_ns == own[count].at_ns => return None,
+            Some(last_ns) => last_ns + 1,
         };
-        Some(Attempt { request, set, spared, after_ns })
+        // The first replica may read it several times before it has stored it.
+        let is_telling = count < 2 || readers(count) <= SPARED_MOST && readers(count + 1) > readers(count);
+        is_telling.then(|| Attempt { request, set, spared: readers(count), after_ns, restarts: false })
     };
-    (0..=SPARED_MOST).filter_map(attempt).collect()
+    let mut all = Vec::from_iter((0..own.len()).filter_map(attempt));
+    let is_used = |store: &Role| {
+        bench.start.links.iter().any(|link| set.roles.contains(&link.from) && link.to == store.name)
+    };
+    let is_stored =
+        seen.iter().filter_map(|one| bench.role_of(&one.node)).any(|role| role.is_store() && is_used(role));
+    // Replicas may read what is stored only when they start.
+    if is_stored && request.writes && set.replicas > 1 && readers(own.len()) < 2 && !bench.is_pipeline() {
+        let after_ns = request.after_ns + FOLLOWED * SECOND_NS;
+        all.push(Attempt { request, set, spared: SPARED_MOST + 1, after_ns, restarts: true });
+    }
+    all
 }
 
 /// Whether the members of `set` talk to each other, and none reads a mark from another.
@@ -159,12 +207,23 @@ fn is_unseen_inside(bench: &Bench<'_>, set: &ReplicaSet, followed: &[Result<Vec<
 
 impl Attempt<'_> {
     fn trial(&self, bench: &Bench<'_>, plan: &Plan) -> Result<Trial> {
-        let Self { request, set, spared, after_ns } = *self;
+        let Self { request, set, spared, after_ns, restarts } = *self;
         let event = match spared {
+            _ if restarts => {
+                format!("{} is stored, and kills each replica that reads it after a restart", request.words)
+            }
             0 => format!("{} kills each replica that reads it", request.words),
             _ => format!("{} is accepted, and then kills each replica that reads it", request.words),
         };
-        let question = watching(bench, request, event.clone(), WATCHED);
+        let mut question =
+            watching(bench, request, event.clone(), WATCHED + (after_ns - request.after_ns) / SECOND_NS);
+        if restarts {
+            question = question.and(
+                after_ns.div_ceil(SECOND_NS),
+                1,
+                Inject::Restart(On { nodes: set.nodes.clone() }),
+            );
+        }
         let ran =
             bench.run(&until_end(question, after_ns, Deadly::on(set.nodes.clone(), &request.mark)), plan)?;
         let mut trial = bench.measured(&ran, &set.roles, event)?;

@@ -1,12 +1,12 @@
 //! Takes the power of hosts that share it.
 
 use super::bench::{Bench, OUT_OF_TIME, ReplicaSet};
-use crate::question::{Kind, Question};
+use crate::question::{Harm, Kind, Question};
 use crate::{SECOND_NS, questions};
 use anyhow::Result;
 use catalogue::spread::{Remedy, Row, SharedCause, Trial, Unjudged};
 use programs::known_products::Durable;
-use sim::fault::{Inject, On};
+use sim::fault::Inject;
 use sim::plan::Plan;
 
 /// The seconds without power, and those in which the system may come back.
@@ -25,18 +25,28 @@ pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
         }
     }
     let mut row = Row { unjudged, untried: all.len() - results.len(), ..Row::of(SharedCause::Power, trials) };
-    let losing = row.worst().filter(|worst| worst.losses.writes > 0);
-    if let Some(question) = losing.and_then(|worst| all.iter().find(|question| question.name == worst.event))
+    let worst = row.worst().cloned();
+    if let Some((question, worst)) =
+        worst.and_then(|worst| Some((all.iter().find(|one| one.name == worst.event)?, worst)))
     {
-        let remedy = |(change, plan): &(String, Plan)| {
-            Ok(Remedy { change: change.clone(), then: trial(bench, question, plan)? })
+        let try_out = |change: Option<(String, Plan)>| -> Result<Option<Remedy>> {
+            let remedy = |(change, plan): &(String, Plan)| {
+                Ok(Remedy { change: change.clone(), then: trial(bench, question, plan)? })
+            };
+            Ok(bench.each(change.as_slice(), remedy)?.into_iter().flatten().next())
         };
-        bench
-            .each(durable(bench).as_slice(), remedy)?
-            .into_iter()
-            .flatten()
-            .for_each(|one| row.add_remedy(one));
+        // Only a store that starts again shows what it has lost.
+        let restarts = bench.with_restarts(&worst);
+        let restarted = try_out(restarts.clone())?;
+        let has_loss = restarted.as_ref().map_or(&worst, |one| &one.then).losses.writes > 0;
+        let synced = try_out(has_loss.then(|| durable(bench, restarts)).flatten())?;
+        restarted.into_iter().chain(synced).for_each(|one| row.add_remedy(one));
     }
+    // All that is on the feed falls by its nature.
+    row.trials
+        .iter_mut()
+        .chain(row.remedies.iter_mut().map(|one| &mut one.then))
+        .for_each(|trial| trial.dragged.clear());
     Ok(row)
 }
 
@@ -49,10 +59,16 @@ fn questions(bench: &Bench<'_>) -> Vec<Question> {
     });
     all.dedup_by_key(|question| question.kind);
     if !crate::cluster::is_cluster(bench.plan()) {
-        let nodes =
-            bench.roles.iter().filter(|role| !role.is_outside).flat_map(|role| role.nodes.clone()).collect();
-        let whole = Question::new(Kind::AllLosePower, &[], "all hosts lose power".to_owned());
-        all.insert(0, whole.and(0, DARK, Inject::PowerLoss(On { nodes })));
+        let mut whole =
+            Question::new(Kind::AllLosePower, &[], "all hosts lose power".to_owned()).lasting(DARK);
+        // After a reboot, Docker starts only the containers that have a restart policy.
+        whole.harms.extend(bench.roles.iter().filter(|role| !role.is_outside).map(|role| Harm {
+            after_ns: 0,
+            length_ns: DARK * SECOND_NS,
+            inject: Inject::PowerLoss(role.on()),
+            supervised: Some(role.name.clone()),
+        }));
+        all.insert(0, whole);
     }
     all.into_iter()
         .map(|one| (one.length_ns / SECOND_NS, one))
@@ -71,9 +87,13 @@ fn trial(bench: &Bench<'_>, question: &Question, plan: &Plan) -> Result<Trial> {
     bench.measured(&ran, &roles, question.name.clone())
 }
 
-/// The plan in which stores confirm only what is on disk, with words for that; `None` if no such setting is known.
-fn durable(bench: &Bench<'_>) -> Option<(String, Plan)> {
-    let (mut plan, mut changes) = (bench.plan().clone(), Vec::new());
+/// The plan in which stores confirm only what is on disk, `beside` another change; `None` if no such setting is known.
+fn durable(bench: &Bench<'_>, beside: Option<(String, Plan)>) -> Option<(String, Plan)> {
+    let (first, mut plan) = beside.map_or_else(
+        || ("set".to_owned(), bench.plan().clone()),
+        |(words, plan)| (format!("{words}, and"), plan),
+    );
+    let mut changes = Vec::new();
     let software = programs::software(&plan, bench.system.stack.as_ref());
     for set in bench.replica_sets() {
         let mut title = None;
@@ -88,5 +108,5 @@ fn durable(bench: &Bench<'_>) -> Option<(String, Plan)> {
             title.map(|title| format!("`{title}` for {}", catalogue::spread::words::roles(&set.roles))),
         );
     }
-    (!changes.is_empty()).then(|| (format!("set {}", changes.join(" and ")), plan))
+    (!changes.is_empty()).then(|| (format!("{first} {}", changes.join(" and ")), plan))
 }

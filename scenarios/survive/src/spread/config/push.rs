@@ -141,7 +141,7 @@ impl<'a> Pusher<'a> {
             !have_all_ended && losses.is_none_or(|(losses, _)| losses.lasting_share < FAILING_SHARE)
         });
         match trial.fallen() {
-            0 => Reach::Harmless,
+            0 if trial.dragged.is_empty() => Reach::Harmless,
             _ if is_held && lacking <= 1 => Reach::Stopped,
             fallen if is_held || fallen < trial.replicas => Reach::Some,
             _ if is_latent => Reach::Latent,

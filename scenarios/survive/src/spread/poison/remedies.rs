@@ -1,8 +1,7 @@
 //! The changes that may keep a deadly request from spreading, or from lasting.
 
-use crate::roles::Restart;
 use crate::spread::bench::Bench;
-use catalogue::spread::{Back, Carrier, Trial, words};
+use catalogue::spread::{Carrier, Trial};
 use programs::known_products::FewerRetries;
 use sim::plan::Plan;
 use sim::secrets::Mask;
@@ -10,7 +9,7 @@ use sim::text::{escape_placeholders, quoted};
 
 /// Those that fit the `worst` run, each with its plan.
 pub(super) fn fitting(bench: &Bench<'_>, worst: &Trial) -> Vec<(String, Plan)> {
-    retries(bench, worst).into_iter().chain(restarts(bench, worst)).collect()
+    retries(bench, worst).into_iter().chain(bench.with_restarts(worst)).collect()
 }
 
 /// Lets the proxy that has carried the request to further replicas give up sooner.
@@ -27,13 +26,4 @@ fn retries(bench: &Bench<'_>, worst: &Trial) -> Option<(String, Plan)> {
     }
     let paths = Vec::from_iter(change.files.iter().map(|(path, _)| path.rsplit('/').next().unwrap_or(path)));
     Some((format!("write `{}` in {} of {}", change.line, paths.join(" and "), proxy.name), plan))
-}
-
-fn restarts(bench: &Bench<'_>, worst: &Trial) -> Option<(String, Plan)> {
-    let stay_down =
-        bench.roles.iter().filter(|role| worst.roles.contains(&role.name) && role.restart != Restart::Always);
-    let mut plan = bench.plan().clone();
-    plan.settings.extend(stay_down.map(|role| (role.key("restart"), "docker".to_owned())));
-    let change = format!("set `restart: always` for {}", words::roles(&worst.roles));
-    (worst.back >= Back::Partly && plan.settings != bench.plan().settings).then_some((change, plan))
 }

@@ -16,6 +16,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// The mark of the requests that hogwash adds to the load.
 const MARK: &str = "hogwash-deadly-mark";
+/// The most writes, and the most reads, without a time limit.
+const OPERATIONS_MOST: usize = 3;
 /// The seconds in which a value must be sent, and those in which it may travel.
 const SENT_WITHIN: u64 = 6;
 const TRAVELS: u64 = 6;
@@ -35,8 +37,16 @@ pub(super) struct Request {
     pub(super) settings: Vec<(String, Setting)>,
 }
 
-/// The requests, and the nodes that get bytes over TLS.
-pub(super) fn find(bench: &Bench<'_>) -> Result<(Vec<Request>, Vec<String>)> {
+/// The requests to try.
+pub(super) struct Found {
+    pub(super) requests: Vec<Request>,
+    /// The number of further paths and operations.
+    pub(super) untried: usize,
+    /// The nodes that get bytes over TLS.
+    pub(super) behind_tls: Vec<String>,
+}
+
+pub(super) fn find(bench: &Bench<'_>) -> Result<Found> {
     let plan = bench.plan();
     let (search, producers, start_ns) = listen(bench)?;
     let node = |index: NodeIndex| &plan.nodes[index.0 as usize];
@@ -64,51 +74,76 @@ pub(super) fn find(bench: &Bench<'_>) -> Result<(Vec<Request>, Vec<String>)> {
     };
     let noun =
         if matches!(workload.work, Work::Flows | Work::Messages) { "one message" } else { "one write" };
-    let first = values
-        .iter()
-        .find(is_work)
-        .filter(|_| setting(plan, "workload.pages").is_empty() || !workload.is_http);
-    let mut all = Vec::from_iter(first.map(|value| request(value, noun.to_owned())));
-    // A program may give work an ID of its own before it hands that on.
-    let reached =
-        BTreeSet::from_iter(first.iter().flat_map(|value| &value.readers).map(|index| &node(*index).role));
-    let goes_further = |value: &&&Value| {
-        let is_own =
-            |index: NodeIndex| bench.role_of(&node(index).name).is_some_and(|role| role.instance.is_none());
-        let is_new = |index: &NodeIndex| {
-            let role = &node(*index).role;
-            is_own(*index)
-                && !reached.contains(role)
-                && *role != node(value.sender).role
-                && *index != value.receiver
-        };
-        is_own(value.sender) && value.readers.iter().any(is_new)
+    let (mut writes, mut kinds) = (Vec::from_iter(values.iter().filter(is_work)), BTreeSet::new());
+    // An application gets one for each of its operations.
+    writes.retain(|value| match workload.is_http {
+        true => {
+            setting(plan, "workload.pages").is_empty()
+                && !value.request.starts_with("GET ")
+                && kinds.insert(value.request.as_str())
+        }
+        false => kinds.insert(""),
+    });
+    let most = if bench.campaign.deadline.is_some() { usize::MAX } else { OPERATIONS_MOST };
+    let mut untried = writes.split_off(writes.len().min(most)).len();
+    let words = |value: &Value| {
+        if workload.is_http && !value.request.is_empty() {
+            format!("one {}", value.request)
+        } else {
+            noun.to_owned()
+        }
     };
-    let second =
-        values.iter().find(goes_further).filter(|_| workload.is_http || workload.work == Work::Flows);
-    all.extend(second.map(|value| request(value, format!("one message of {}", node(value.sender).role))));
-    if workload.is_http {
-        all.splice(
-            ..0,
-            ["GET"].into_iter().chain(first.is_none().then_some("POST")).map(|method| added(bench, method)),
-        );
+    let mut all = Vec::from_iter(writes.iter().map(|value| request(value, words(value))));
+    // A program may give work an ID of its own before it hands that on.
+    let mut reached =
+        BTreeSet::from_iter(writes.iter().flat_map(|value| &value.readers).map(|index| &node(*index).role));
+    let is_own =
+        |index: NodeIndex| bench.role_of(&node(index).name).is_some_and(|role| role.instance.is_none());
+    for value in values
+        .iter()
+        .filter(|value| (workload.is_http || workload.work == Work::Flows) && is_own(value.sender))
+    {
+        let readers = value.readers.iter().filter(|index| is_own(**index)).map(|index| &node(*index).role);
+        let sender = &node(value.sender).role;
+        if readers.filter(|role| *role != sender && reached.insert(role)).count() > 0 {
+            all.push(request(
+                value,
+                format!("one {} of {sender}", if value.request.is_empty() { "message" } else { "call" }),
+            ));
+        }
     }
-    Ok((all, search.behind_tls.iter().map(|index| node(*index).name.clone()).collect()))
+    if workload.is_http {
+        let mut paths = paths(bench);
+        untried += paths.split_off(paths.len().min(most)).len();
+        let post = writes.is_empty().then(|| added(bench, "POST", paths[0]));
+        all.splice(..0, paths.iter().map(|path| added(bench, "GET", path)).chain(post));
+    }
+    Ok(Found {
+        requests: all,
+        untried,
+        behind_tls: search.behind_tls.iter().map(|index| node(*index).name.clone()).collect(),
+    })
 }
 
-/// A request for a page of the load, which the first client sends once.
-fn added(bench: &Bench<'_>, method: &str) -> Request {
-    let plan = bench.plan();
+/// The paths that the load asks for, each once.
+fn paths<'a>(bench: &'a Bench<'_>) -> Vec<&'a str> {
     let of_operations = bench.start.effects.iter().map(|(operation, _)| operation.as_str());
-    let mut words = ["workload.pages", "workload.http-read"]
-        .map(|key| setting(plan, key))
+    let texts = ["workload.pages", "workload.http-read"]
+        .map(|key| setting(bench.plan(), key))
         .into_iter()
-        .chain(of_operations)
-        .flat_map(str::split_whitespace);
-    let path = words
-        .find(|word| word.starts_with('/'))
-        .and_then(|path| path.split(['?', '{']).next())
-        .unwrap_or("/");
+        .chain(of_operations);
+    let paths = texts
+        .flat_map(str::split_whitespace)
+        .filter(|word| word.starts_with('/'))
+        .filter_map(|path| path.split(['?', '{']).next());
+    let mut known = BTreeSet::new();
+    let all = Vec::from_iter(paths.filter(|path| known.insert(*path)));
+    if all.is_empty() { vec!["/"] } else { all }
+}
+
+/// A request for `path`, which the first client sends once.
+fn added(bench: &Bench<'_>, method: &str, path: &str) -> Request {
+    let plan = bench.plan();
     let settings = [
         ("workload.poison", Setting::Text(format!("{method} {path}?{MARK}"))),
         ("workload.poison-once", Setting::Text("true".to_owned())),
