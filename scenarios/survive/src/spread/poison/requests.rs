@@ -9,6 +9,7 @@ use crate::{SECOND_NS, setting, stores};
 use anyhow::Result;
 use sim::description::{Work, Workload};
 use sim::history::NodeIndex;
+use sim::plan::Plan;
 use sim::secrets::Mask;
 use sim::world;
 use std::collections::BTreeSet;
@@ -63,15 +64,7 @@ pub(super) fn find(bench: &Bench<'_>) -> Result<Found> {
                 || workload.adapter(setting(plan, Workload::ADAPTER_KEY)) == Some(&node(value.sender).role)
         }
     };
-    let request = |value: &Value, words: String| Request {
-        mark: value.text.clone(),
-        words,
-        sender: node(value.sender).name.clone(),
-        is_from_outside: node(value.sender).is_client(),
-        writes: true,
-        after_ns: value.at_ns + 1 - start_ns,
-        settings: Vec::new(),
-    };
+    let request = |value: &Value, words: String| of_value(plan, value, start_ns, words);
     let noun =
         if matches!(workload.work, Work::Flows | Work::Messages) { "one message" } else { "one write" };
     let (mut writes, mut kinds) = (Vec::from_iter(values.iter().filter(is_work)), BTreeSet::new());
@@ -123,6 +116,20 @@ pub(super) fn find(bench: &Bench<'_>) -> Result<Found> {
         untried,
         behind_tls: search.behind_tls.iter().map(|index| node(*index).name.clone()).collect(),
     })
+}
+
+/// The request of the load that has `value`. Questions begin at `start_ns`.
+fn of_value(plan: &Plan, value: &Value, start_ns: u64, words: String) -> Request {
+    let sender = &plan.nodes[value.sender.0 as usize];
+    Request {
+        mark: value.text.clone(),
+        words,
+        sender: sender.name.clone(),
+        is_from_outside: sender.is_client(),
+        writes: true,
+        after_ns: value.at_ns + 1 - start_ns,
+        settings: Vec::new(),
+    }
 }
 
 /// The paths that the load asks for, each once.
