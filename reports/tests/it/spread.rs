@@ -140,3 +140,74 @@ fn a_power_loss_takes_unsynced_writes_and_the_products_own_setting_saves_them() 
     ];
     folder.says("test --faults power", 1, &words);
 }
+
+/// An API that stores the paths of its POSTs, and reads them all for each GET. A checker echoes each first, and workers end without
+/// their store.
+const NOTES: &str = r#"
+import socket, sys, time
+
+def ask(host, port, data):
+    with socket.create_connection((host, port), 2) as link:
+        link.sendall(data)
+        return link.recv(65536)
+
+while sys.argv[1] == "worker":
+    ask("db", 6379, b"PING\r\n")
+    time.sleep(0.2)
+server = socket.create_server(("", 8000))
+while True:
+    with server.accept()[0] as link:
+        try:
+            method, path = link.recv(65536).split()[:2]
+            if sys.argv[1] == "web" and method == b"POST":
+                ask("check", 8000, b"GET " + path + b" HTTP/1.0\r\n\r\n")
+                ask("db", 6379, b"RPUSH notes " + path + b"\r\n")
+            elif sys.argv[1] == "web":
+                ask("db", 6379, b"LRANGE notes 0 -1\r\n")
+            link.sendall(b"HTTP/1.0 200 OK\r\nContent-Length: %d\r\n\r\n%s" % (len(path), path))
+        except (OSError, ValueError):
+            pass
+"#;
+
+#[test]
+#[ignore = "slow: it tries five roles"]
+fn a_stored_entry_takes_all_its_readers_and_a_store_takes_the_workers_that_need_it() {
+    needs_programs!();
+    if is_missing("redis") || is_missing("nginx") {
+        return;
+    }
+    let compose = read("tests/files/replicas/compose.yaml").replace("/server.py\n", "/server.py web\n")
+        + "  db: { image: 'redis:7', restart: always }\n  check: { <<: *web, command: python3 -S /server.py check }\n  \
+           worker: { <<: *web, command: python3 -S /server.py worker, restart: 'no', depends_on: [db], deploy: { replicas: 2 } }\n";
+    let nginx =
+        read("tests/files/replicas/nginx.conf").replace("proxy_pass", "proxy_next_upstream off; proxy_pass");
+    let folder = Folder::with(&[("compose.yaml", &compose), ("server.py", NOTES), ("nginx.conf", &nginx)]);
+    let words = [
+        "is accepted, and then kills each replica that reads it: 3 of 3 replicas of web1 to web3 fell",
+        "the one replica of db fell, and then 2 of 2 replicas of worker fell",
+        "one GET / kills each replica that reads it: 1 of 3 replicas",
+    ];
+    folder.says("test --faults poison --set workload.spread-limit=1", 1, &words);
+}
+
+#[test]
+#[ignore = "slow: it makes a further run without faults"]
+fn replicas_that_end_by_themselves_and_start_again_have_not_fallen() {
+    needs_programs!();
+    if is_missing("nginx") {
+        return;
+    }
+    let server = read("tests/files/replicas/server.py").replace(
+        "http.server.HTTPServer((\"\", 8000), Handler).serve_forever()",
+        "server = http.server.HTTPServer((\"\", 8000), Handler)\nfor _ in range(60):\n    server.handle_request()",
+    );
+    let nginx = read("tests/files/replicas/nginx.conf")
+        .replace("proxy_pass", "proxy_next_upstream_tries 2; proxy_pass");
+    let compose = read("tests/files/replicas/compose.yaml");
+    let row = poison(
+        &Folder::with(&[("compose.yaml", &compose), ("server.py", &server), ("nginx.conf", &nginx)]),
+        ".",
+        1,
+    );
+    assert_eq!([fallen(&row, "GET"), fallen(&row, "POST")], [2, 1]);
+}

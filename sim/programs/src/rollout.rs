@@ -46,8 +46,9 @@ impl Misconfigured {
         self.span_ns.as_ref().is_some_and(is_now)
     }
 
-    /// The task `life` of `process`, whose mounted files change on time, also while it runs.
-    pub(crate) fn beside(self, life: Task) -> Task {
+    /// The task `life` of `process`, whose mounted files change on time, also while it runs. Its program has `texts`, some of
+    /// which hogwash writes from variables, as an image's entrypoint does.
+    pub(crate) fn beside(self, life: Task, texts: BTreeMap<String, String>) -> Task {
         let is_due = self.is_due();
         let Self { files, span_ns: Some(span_ns), .. } = self else { return life };
         let mount = move |is_wrong: bool| {
@@ -60,6 +61,7 @@ impl Misconfigured {
         Box::pin(async move {
             mount(is_due);
             if is_due {
+                linux::inside::replace_texts(&texts);
                 note_start();
             }
             let _mounting = sim::task::spawn(async move {

@@ -239,9 +239,13 @@ impl<S: Stack> Stack for Hosting<S> {
             Some(Ok(program)) => {
                 let keys = wrong.as_ref().map(|wrong| self.keys(&wrong.deployment, &process.node));
                 let misconfigured = || keys?.program(Extent::Whole)?.ok();
+                let texts = program.texts.clone();
                 let life = kube::boot(program, misconfigured, &process)
                     .unwrap_or_else(|program| Box::pin(life::run(*program, process)));
-                wrong.into_iter().fold(life, |life, wrong| wrong.beside(life))
+                match wrong {
+                    Some(wrong) => wrong.beside(life, texts),
+                    None => life,
+                }
             }
         };
         if restart.is_none() && file_system.is_none() {

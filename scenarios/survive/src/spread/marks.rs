@@ -19,6 +19,8 @@ const MARK_BYTES: Range<usize> = 8..65;
 const SCANNED_MOST: usize = 16 << 10;
 /// A secret this close to a value may overlap it.
 const NEAR: usize = 200;
+/// One operation may send its value twice within this time, as to create an entry and then to set it.
+const OPERATION_NS: u64 = 20_000_000;
 /// How a record of TLS with data begins.
 const SEALED: [u8; 3] = [0x17, 3, 3];
 
@@ -131,7 +133,7 @@ impl Search {
             match self.values.get_mut(text) {
                 Some(Some(value)) => {
                     value.readers.insert(receiver);
-                    value.is_repeated |= sender == value.sender && at_ns != value.at_ns;
+                    value.is_repeated |= sender == value.sender && at_ns > value.at_ns + OPERATION_NS;
                 }
                 Some(None) => {}
                 None => {
@@ -175,11 +177,12 @@ impl Search {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::SECOND_NS;
 
     fn best(mask: Mask, writes: &[(u64, u32, u32, &str)]) -> Option<String> {
-        let mut search = Search::new(10..20, mask);
-        for (at_ns, from, to, text) in writes {
-            search.note(text.as_bytes(), [NodeIndex(*from), NodeIndex(*to)], Some(""), *at_ns);
+        let mut search = Search::new(10 * SECOND_NS..20 * SECOND_NS, mask);
+        for (at_s, from, to, text) in writes {
+            search.note(text.as_bytes(), [NodeIndex(*from), NodeIndex(*to)], Some(""), at_s * SECOND_NS);
         }
         search.finish(|_| true).first().map(|value| value.text.clone())
     }

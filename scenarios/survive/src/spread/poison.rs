@@ -26,6 +26,8 @@ const FOLLOWED: u64 = 12;
 const WATCHED: u64 = 70;
 /// The most replicas that read a mark unharmed. A follower may pass a write to its leader, and only that replicates it.
 const SPARED_MOST: usize = 2;
+/// A mark turns deadly this long before a read. That is less than any packet takes.
+const JUST_BEFORE_NS: u64 = 10_000;
 
 const UNREACHED: &str = "no marked request reaches it";
 const UNREAD: &str = "no replica has read the mark while it was deadly";
@@ -174,7 +176,7 @@ fn attempts<'a>(
         let after_ns = match count.checked_sub(1).map(|last| own[last].at_ns) {
             None => request.after_ns,
             Some(last_ns) if set.replicas < 2 || last_ns == own[count].at_ns => return None,
-            Some(last_ns) => last_ns + 1,
+            Some(last_ns) => (last_ns + 1).max(own[count].at_ns.saturating_sub(JUST_BEFORE_NS)),
         };
         // The first replica may read it several times before it has stored it.
         let is_telling = count < 2 || readers(count) <= SPARED_MOST && readers(count + 1) > readers(count);
