@@ -102,8 +102,7 @@ pub async fn stay(deployment: &Deployment, plan: &Plan, users: impl Future<Outpu
             let key = |key| deployment.program(&node.role, key).unwrap_or_default();
             let client = Arc::new(Staying {
                 number,
-                is_peer: !key(CLUSTER).is_empty()
-                    && ["", "auto", "election"].contains(&key(FAILOVER)),
+                is_peer: !key(CLUSTER).is_empty() && ["", "auto", "election"].contains(&key(FAILOVER)),
                 slot: settings.keys + u64::from(number - FIRST_CLIENT),
                 endpoint: settings.targets.iter().find(|target| target.node == node.name)?.clone(),
                 pool: Pool::new(&settings, number),
