@@ -280,7 +280,7 @@ def form(answer: str) -> tuple[str, str]:
 
 
 def write_times(sends: list[dict[str, Any]]) -> dict[str, tuple[float, float, float]]:
-    """For each write: when it was first sent, first confirmed, and surely over. A confirmation looks as the simulation's do."""
+    """For each write: when it was first sent, first confirmed as in the simulation, and surely over."""
     attempts: dict[str, list[dict[str, Any]]] = {request: [] for request in SCRIPT["writes"]}
     for step in sends:
         for request in values_in(step, "bytes"):
@@ -320,18 +320,21 @@ def harms() -> list[str]:
         last = {step["node"]: (step, got) for step, got in later if step["at"] > settled and step["answer"]}.values()
         is_answered = all(step.get("heard", "").split("\n")[0] == form(step["answer"])[0] for step, _ in last)
         left = {other for _, got in last for other in got}
-        if last and is_answered and request not in kept and (left <= older if left else not writes[request]["may_vanish"]):
+        is_gone = left <= older if left else not writes[request]["may_vanish"]
+        if last and is_answered and request not in kept and is_gone:
             found.append(f"write {request} of {key} was confirmed, and in the end no server has it")
         stale = [step for step, got in later if step["at"] < settled and got and set(got) <= older]
         if stale and SCRIPT["signs"]["harm"] == "stale":
-            found.append(f"write {request} of {key} was confirmed, and {stale[0]['node']} then answers with an older value")
+            node = stale[0]["node"]
+            found.append(f"write {request} of {key} was confirmed, and {node} then answers with an older value")
     for key in sorted({write["key"] for write in writes.values()}):
         ends = {step["node"]: (step, got) for step, got in by_word[key] if step["at"] > settled and step["answer"]}
         real = {node: got[0] for node, (_, got) in ends.items() if got}
         # A server may only lag, unless the simulation has waited for it without success.
         simulated = {value for step, _ in ends.values() for value in values_in(step, "answer")[:1]}
         if len(set(real.values())) > 1 and len(simulated) > 1:
-            found.append(f"in the end, {key} has " + ", ".join(f"write {value} on {node}" for node, value in real.items()))
+            places = ", ".join(f"write {value} on {node}" for node, value in real.items())
+            found.append(f"in the end, {key} has {places}")
     return found
 
 
@@ -415,7 +418,8 @@ def main() -> int:
     private = ["unshare", "--map-root-user", "--net", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"]
     subprocess.run([*private, "true"], check=True)
     # The shell collects the daemons that end.
-    os.execvp(private[0], [*private, "sh", "-c", '"$@"; exit', "sh", sys.executable, str(HERE / "reproduce.py"), "--inside"])
+    inside = [sys.executable, str(HERE / "reproduce.py"), "--inside"]
+    os.execvp(private[0], [*private, "sh", "-c", '"$@"; exit', "sh", *inside])
 
 
 if __name__ == "__main__":
