@@ -1,6 +1,6 @@
 //! Measures what the three shared causes do to a system: power, config and poison.
 //!
-//! Each cause makes [questions](crate::question) of its own, and a [`Bench`] runs them under the steady load. They aren't judged:
+//! Each cause makes [questions](crate::question) of its own, and a `Bench` runs them under the steady load. They aren't judged:
 //! a wrong value and a deadly request assume a flaw, so the result says how far each gets.
 
 mod bench;
