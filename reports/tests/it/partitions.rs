@@ -205,7 +205,7 @@ fn nodes_that_run_and_serve_nobody_count_as_down() {
         fault("power-loss = { role = 'db' }")
     ));
     let (_, text) = folder.hogwash("run x.toml");
-    assert!(text.contains("it was 80 %"), "{text}");
+    assert!(text.contains("down at once for 16.0 s of 20s"), "{text}");
 }
 
 #[test]
