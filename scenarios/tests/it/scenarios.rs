@@ -254,8 +254,8 @@ fn what_is_left_open_is_drawn_and_every_kind_comes_up() {
         assert_eq!(again.unwrap_or_else(|error| panic!("{error}")), plan);
     }
     let missing: Vec<_> = scenarios::kinds::words().filter(|word| !kinds.contains_key(word)).collect();
-    // These need a file or a command, which no seed can choose. Stalls would change the plans of released scenarios.
-    assert_eq!(missing, ["damage", "command", "stall"], "never drawn");
+    // These need a file, a command or a mark, which no seed can choose. Stalls would change the plans of released scenarios.
+    assert_eq!(missing, ["damage", "command", "stall", "deadly"], "never drawn");
 }
 
 #[test]
