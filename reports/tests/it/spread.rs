@@ -94,7 +94,7 @@ fn haproxy_spreads_a_request_only_if_it_is_told_to_retry() {
 
 #[test]
 #[ignore = "slow: it runs a pipeline"]
-fn a_redelivered_message_takes_each_consumer_again_and_again() {
+fn a_redelivered_message_takes_its_consumer_again_and_again() {
     needs_programs!();
     if is_missing("redis") {
         return;
@@ -104,17 +104,19 @@ fn a_redelivered_message_takes_each_consumer_again_and_again() {
         .replace("${BUG:-pending}", "none")
         .replace("app.py consumer", "app.py consumer, deploy: { replicas: 2 }");
     let row = poison(&Folder::with(&[("compose.yaml", &compose), ("app.py", &read("app.py"))]), ".", 1);
-    let worst = &row["trials"][0];
-    assert_eq!((&worst["roles"], &worst["back"]), (&json!(["consumer"]), &json!("no")), "{row}");
-    assert_eq!(worst["falls"][1]["again"], json!({"redelivery": "broker-1"}));
+    let trials = row["trials"].as_array().unwrap();
+    let own = trials.iter().find(|trial| trial["roles"] == json!(["consumer"])).unwrap();
+    // Only a consumer that starts asks for pending entries, so the other one goes on.
+    assert_eq!(own["back"], "partly", "{row}");
+    assert_eq!(own["falls"][0]["again"], json!({"redelivery": "broker-1"}));
 }
 
 #[test]
 #[ignore = "slow: it runs a cluster"]
 fn a_replicated_write_takes_the_quorum() {
     needs_programs!();
-    if is_missing("etcd") {
-        return;
+    if std::process::Command::new("etcd").arg("--version").output().is_err() {
+        return crate::skip::skip("there is no etcd");
     }
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/files/clusters/etcd.yaml");
     let row = poison(&Folder::with(&[]), path, 1);
