@@ -192,7 +192,7 @@ pub struct Losses {
     pub watched_seconds: f64,
     /// The downtime in it: if a third of the requests fail for a minute, that is 20 seconds.
     pub down_seconds: f64,
-    /// The share of the requests that still fail in the end, and so until somebody helps.
+    /// The share of the requests that still fail at the end of the run, and so until an operator acts.
     pub lasting_share: f64,
 }
 

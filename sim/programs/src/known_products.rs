@@ -263,7 +263,7 @@ pub struct Product {
     manages_failover: fn(&Config) -> bool,
     pub(crate) passwords: Option<Passwords>,
     durable_flags: Option<DurableFlags>,
-    /// What keeps one request from all of so many replicas, if it is a proxy.
+    /// For a proxy with this number of replicas, the change that limits its retries.
     fewer_retries: fn(&Config, usize) -> Option<FewerRetries>,
     /// What clients must ask for so that confirmed writes are on disk.
     pub durable_option: Option<UrlOption>,

@@ -1,6 +1,6 @@
 //! Finds a value of one write or message that can be the mark of a deadly request.
 //!
-//! A run without faults shows all that is sent. A value will do if its sender makes it up, and sends it once. The same seed sends
+//! A run without faults shows all that is sent. A value will do if its sender makes it up, and sends it in one operation. The same seed sends
 //! it again in the next run, so nothing has to be added to the load, whatever its protocol is.
 
 use base64::Engine;
