@@ -10,8 +10,10 @@ mod words;
 
 pub use accountant::Accountant;
 
+use crate::accepted::{Accepted, lines_of};
 use serde::{Deserialize, Serialize};
 use sim::description::map::{Protocol, Sort};
+use sim::plan::Plan;
 use std::collections::BTreeSet;
 
 /// The word of a line in [`accept`](crate::accepted::SETTING) that accepts a gap, as in `unjudged: worker`.
@@ -117,6 +119,29 @@ pub enum Reason {
 }
 
 impl Books {
+    /// Those of the programs of `plan` with these `roles`, which no request passes.
+    pub fn of_unused(plan: &Plan, roles: impl Iterator<Item = String>) -> Self {
+        let accepted = Accepted::of(plan);
+        let entry = |role: String| {
+            let standing = match accepted.has(UNJUDGED, &role) {
+                true => Standing::Accepted,
+                false => Standing::NotJudged(Reason::BesideRequests),
+            };
+            Entry { subject: Subject::Program(role), standing }
+        };
+        Self { entries: roles.map(entry).collect(), accepted: lines_of(plan).map(str::to_owned).collect() }
+    }
+
+    /// The same without the subjects that hold no work by the `other` books.
+    #[must_use]
+    pub fn with_work_in(mut self, other: &Self) -> Self {
+        let is_idle = |subject: &Subject| {
+            other.entries.contains(&Entry { subject: subject.clone(), standing: Standing::NoWork })
+        };
+        self.entries.retain(|entry| !is_idle(&entry.subject));
+        self
+    }
+
     /// All entries: programs, links, places and then topics.
     pub fn entries(&self) -> impl Iterator<Item = &Entry> {
         self.entries.iter()

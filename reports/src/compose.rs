@@ -99,6 +99,18 @@ pub(crate) fn scenario(
     Ok(scenario)
 }
 
+/// Gives `scenario` the map of a start with these `overrides`, if it asks for one.
+pub(crate) fn add_map(
+    program: &Program,
+    scenario: &mut Scenario,
+    overrides: &[(String, String)],
+) -> Result<()> {
+    if observed::asks_for_map(&scenario.settings) {
+        observed::map_of(program, scenario, overrides)?.put(&mut scenario.settings);
+    }
+    Ok(())
+}
+
 /// Reads the system at `path` as the other commands would, and returns its notes. Only `--build` builds it.
 pub(crate) fn check(program: &Program, path: &Path, flags: &ComposeArgs) -> Result<Vec<String>> {
     let entry = Entry::find(program, path, flags)?;

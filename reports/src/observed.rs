@@ -109,6 +109,25 @@ impl Observed {
     }
 }
 
+/// Whether the scenario with these `settings` has an empty map, which a start is to fill in.
+pub(crate) fn asks_for_map(settings: &BTreeMap<String, String>) -> bool {
+    Map::of(settings).is_some_and(|map| map == Map::default())
+}
+
+/// Whether `overrides` say which client to use, or on what.
+pub(crate) fn aim(overrides: &[(String, String)]) -> bool {
+    overrides.iter().any(|(name, _)| ["workload.client", "workload.target"].contains(&name.as_str()))
+}
+
+/// The map of `scenario`, whose start has these `overrides`.
+pub(crate) fn map_of(program: &Program, scenario: &Scenario, overrides: &[(String, String)]) -> Result<Map> {
+    let mut faultless = scenario.clone();
+    faultless.faults.clear();
+    let mut map = mapping::of(program, &faultless, &of_start(overrides), false)?.map;
+    map.is_aimed = aim(overrides);
+    Ok(map)
+}
+
 /// What a start without load shows of `project`, if that may be a cluster and is one.
 pub(crate) fn scouted(
     program: &Program,

@@ -132,6 +132,8 @@ pub(crate) struct Rollout {
     pub(crate) differences: Vec<String>,
     /// Whether one run has all its stages, as for a cluster. Then there is neither `--only` nor `--rules`.
     pub(crate) is_one_run: bool,
+    /// What keeps it from passing, since it isn't judged.
+    pub(crate) complaint: Vec<String>,
 }
 
 impl Rollout {
@@ -139,6 +141,7 @@ impl Rollout {
         let rehearsal = whole.rehearsal();
         Self {
             is_one_run: false,
+            complaint: whole.complaint(),
             summary: whole.summary(),
             outline: whole.outline.clone(),
             stages: rehearsal.overview(&whole.staged.change),
@@ -470,6 +473,11 @@ impl<'a> Survey<'a> {
     pub(crate) fn fails_strictly(&self) -> bool {
         self.answers.len() < self.questions
             || self.answers.iter().any(|answer| is_open(answer) && !self.is_new_question(answer))
+    }
+
+    /// What keeps a rehearsal from passing, since it isn't judged.
+    pub(crate) fn complaint(&self) -> &[String] {
+        self.rollout.map_or(&[], |rollout| &rollout.complaint)
     }
 
     fn is_new_question(&self, answer: &Answer) -> bool {

@@ -170,7 +170,10 @@ fn select(program: &Program, arguments: &FuzzArgs, suites: Option<&suite::Suites
     let wanted =
         Vec::from_iter(arguments.scenarios.iter().map(|word| selection::or_stored(word, &program.store())));
     let wanted = crate::compose::with_declared(&wanted);
-    let selection = selection::select(program.stack.as_ref(), &wanted, &arguments.exclude, import)?;
+    let mut selection = selection::select(program.stack.as_ref(), &wanted, &arguments.exclude, import)?;
+    for scenario in &mut selection.scenarios {
+        crate::compose::add_map(program, scenario, &arguments.overrides())?;
+    }
     if !wanted.is_empty() && selection.scenarios.is_empty() && !program.common.quiet {
         eprintln!(
             "note: a plan runs once, as it is; with `--around`, it is varied, and `--seeds` and `--set` apply"

@@ -67,8 +67,12 @@ pub(crate) fn import(program: &Program, arguments: &ImportArgs) -> Result<Exit> 
     let project = observed.as_ref().map_or(&project, |observed| &observed.project);
     say_notes(program, project);
     let is_cluster = is_cluster(project);
-    let faults = if is_cluster { project.faults() } else { String::new() };
-    let text = project.scenario(output.parent().unwrap_or(Path::new(""))) + &faults;
+    let folder = output.parent().unwrap_or(Path::new(""));
+    let text = if is_cluster {
+        project.scenario(folder) + &project.faults()
+    } else {
+        project.scenario_to_keep(folder)
+    };
     std::fs::write(&output, text).with_context(|| format!("`{}` can't be written", output.display()))?;
     say("wrote a scenario, which describes your services to the simulator:");
     println!("{}", output.display());

@@ -102,7 +102,9 @@ pub(super) fn scenario(
         return compose::scenario(program, word, flags, compose::Faults::All, set);
     }
     flags.refuse_for("a scenario")?;
-    Ok(library::find(word, program.stack.as_ref())?)
+    let mut scenario = library::find(word, program.stack.as_ref())?;
+    compose::add_map(program, &mut scenario, set)?;
+    Ok(scenario)
 }
 
 /// The ledger, computed from the history if that could be stored.

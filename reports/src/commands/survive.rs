@@ -467,6 +467,9 @@ fn judge(survey: &Survey<'_>, is_whole: bool, is_strict: bool) -> Exit {
     } else if let Some(answer) = survey.unconfirmed() {
         eprintln!("error: a failure isn't confirmed yet: {}", answer.question);
         Exit::NothingRan
+    } else if !survey.complaint().is_empty() {
+        survey.complaint().iter().for_each(|line| eprintln!("{line}"));
+        Exit::NothingRan
     } else if is_whole && survey.lacks_application() {
         eprintln!("error: the application is not judged: that takes its images");
         Exit::NothingRan

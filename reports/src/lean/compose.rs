@@ -33,6 +33,13 @@ pub(crate) fn scenario(
     bail!(programs::effects::lean_lacks(&format!("the importer for `{word}`")))
 }
 
+pub(crate) fn add_map(_: &Program, scenario: &mut Scenario, _: &[(String, String)]) -> Result<()> {
+    match scenario.settings.contains_key(sim::description::map::Map::KEY) {
+        true => bail!(programs::effects::lean_lacks("the key `map`")),
+        false => Ok(()),
+    }
+}
+
 pub(crate) fn check(program: &Program, path: &Path, flags: &ComposeArgs) -> Result<Vec<String>> {
     scenario(program, &path.to_string_lossy(), flags, Faults::None, &[]).map(|_| Vec::new())
 }

@@ -260,3 +260,16 @@ fn a_pipeline_gets_no_verdict_with_another_product_than_its_image() {
     let Some(system) = System::new(&["db"], &["producer", "consumer"], fork) else { return };
     system.says("run compose.yaml", 4, &["broker names the image valkey/valkey:1.0", "--host-version"]);
 }
+
+#[test]
+#[ignore = "slow: it makes several runs"]
+fn an_imported_scenario_passes_no_more_than_its_compose_file() {
+    needs_programs!();
+    let writing = beside_store("while sleep 1; do redis-cli -h db set order:$$(date +%s) 1; done");
+    let Some(system) = System::new(&["db"], &[], &writing) else { return };
+    system.says("import compose.yaml", 0, &["shop.toml"]);
+    for command in ["run shop.toml", "fuzz shop.toml --seeds 1", "survive shop.toml --only crash:db"] {
+        system.says(command, 4, &["not judged: aside"]);
+    }
+    system.says("run shop.toml --set workload.client=redis", 0, &["HELD"]);
+}

@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a test may panic")]
 
 mod accepted;
+mod books;
 mod conditions;
 mod declared;
 mod doubts;

@@ -430,7 +430,12 @@ impl Project {
 
     /// The scenario file, for a place in `folder`.
     pub fn scenario(&self, folder: &Path) -> String {
-        write::scenario(self, folder)
+        write::scenario(self, folder, false)
+    }
+
+    /// The same for the user to keep. It asks for the map that a compose file gets, since hogwash has chosen its clients.
+    pub fn scenario_to_keep(&self, folder: &Path) -> String {
+        write::scenario(self, folder, true)
     }
 
     /// The faults of a scenario, as its file has them, from which each seed draws some.

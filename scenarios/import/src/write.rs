@@ -11,6 +11,9 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::path::Path;
 
+const ABOUT_MAP: &str =
+    "A start without faults fills in this map. A command passes only if all work in it is judged.";
+
 /// The keys of a role in which `{node}` and `{number}` have a meaning.
 const FILLED: [&str; 4] = ["run", "entrypoint", "setup", "texts"];
 /// Keys for what the objects of a cluster say themselves.
@@ -20,7 +23,7 @@ const NAMES: &str = "address cluster hostname image digest product volumes files
     read-only writable stop-signal stand-in answers client adapter exempt target replicas absent caches description rules accept-messages managed";
 
 /// The scenario file for a place in `folder`.
-pub(super) fn scenario(project: &Project, folder: &Path) -> String {
+pub(super) fn scenario(project: &Project, folder: &Path, is_kept: bool) -> String {
     let file = project.path.file_name().unwrap_or_default().to_string_lossy();
     let mut text = String::new();
     comment(
@@ -45,7 +48,13 @@ pub(super) fn scenario(project: &Project, folder: &Path) -> String {
     text.push_str(&outside::table(project));
     text.push_str("\n[workload]\n");
     let is_of_workload = |key: &str| key != outside::KEY && !workload::OF_SCENARIO.contains(&key);
-    for (key, value, why) in workload::keys(project).into_iter().filter(|(key, ..)| is_of_workload(key)) {
+    let mut keys = workload::keys(project);
+    let has_target = keys.iter().any(|(key, ..)| key == "target");
+    let is_compose_with_own = project.cluster.is_none() && !project.has_only_products();
+    if is_kept && has_target && is_compose_with_own && !project.is_aimed(&[]) {
+        keys.push(("map".to_owned(), "\"{}\"".to_owned(), ABOUT_MAP));
+    }
+    for (key, value, why) in keys.into_iter().filter(|(key, ..)| is_of_workload(key)) {
         comment(&mut text, why);
         let mut value = concealed(project, &key, value, false);
         if project.applied.is_some() && crate::project_file::PATH_KEYS.contains(&key.as_str()) {

@@ -65,7 +65,7 @@ mod versions;
 mod workers;
 
 pub use crate::service::{Clues, Kind, without_numbers};
-pub use acceptance::{AcceptLines, Accepted, fingerprint, with_fingerprint};
+pub use acceptance::{AcceptLines, Accepted, fingerprint, line as accept_line, with_fingerprint};
 pub use agenda::{Agenda, Outline};
 pub use commands::AFTER_GUESS;
 pub use finding::{Answer, Finding, Harm, Health, News, Question, Stage, StageKind, Visit};

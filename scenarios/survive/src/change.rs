@@ -25,9 +25,14 @@ pub use stages::{Staged, unsafe_stages};
 use catalogue::{Kind, Selector};
 use judge::change::{self, News, Outline, Question};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) const UNCOMPARED: &str = "the rehearsal has ended before its answers and rows were compared";
+const UNCOMPARED: &str = "the rehearsal has ended before its answers and rows were compared";
+
+/// Whether `answer` isn't judged because the rehearsal has ended early.
+pub(crate) fn is_late(answer: &change::Answer) -> bool {
+    answer.question.is(Kind::Unfinished) || answer.unjudged.as_deref() == Some(UNCOMPARED)
+}
 
 /// What a rehearsal shows.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -41,6 +46,9 @@ pub struct Rehearsal {
     pub differences: Vec<String>,
     /// The differences that the rules file accepts, once for each line.
     pub accepted: Vec<change::Accepted>,
+    /// The IDs of the questions that may stay unjudged by the rules file.
+    #[serde(skip)]
+    pub(crate) waived: BTreeSet<String>,
     /// What limits a "yes".
     pub qualifications: Vec<Qualification>,
     /// Why it has ended before its last question.

@@ -1,6 +1,7 @@
 //! All parts of the result of `survive --from`. Each shard stores its own, and they can be joined.
 
 mod accepted;
+mod gaps;
 mod summary;
 #[cfg(test)]
 mod tests;
@@ -11,6 +12,7 @@ use crate::answer::Answer;
 use crate::change::{Qualification, Rehearsal, Staged};
 use crate::reach::Reach;
 use crate::worse::Tally;
+use invariants::books::Books;
 use serde::{Deserialize, Serialize};
 
 /// See [the module](self).
@@ -43,6 +45,9 @@ pub struct Whole {
     pub worse: Option<Tally>,
     /// The failures that those two have found.
     pub further: Vec<Answer>,
+    /// What has become of the [unused](Self::unused) programs.
+    #[serde(default, skip_serializing_if = "Books::is_empty")]
+    pub books: Books,
 }
 
 impl Whole {
@@ -50,7 +55,17 @@ impl Whole {
     pub fn rehearsal(&self) -> Rehearsal {
         let mut rehearsal = self.staged.rehearsal();
         rehearsal.add_gaps(&self.unapplied);
+        rehearsal.waive(&self.accept_lines[0]);
         rehearsal
+    }
+
+    /// The changed programs that have got no work, if the answer would be a "yes" for requests.
+    pub fn unused(&self) -> Vec<String> {
+        let summary = self.summary();
+        let rests_on_requests = summary.is_yes() && !summary.scope.contains(&Qualification::UpgradeOnly);
+        let outline = self.staged.upgrade.outline.iter().filter(|_| rests_on_requests);
+        let units = outline.flat_map(|outline| &outline.unused);
+        units.map(|unit| self.staged.change.units[*unit].name.clone()).collect()
     }
 
     /// Its first lines.
@@ -62,6 +77,7 @@ impl Whole {
         }
         let mut summary = rehearsal.summary(&self.staged.change);
         summary.add_further(self.reach.clone().unwrap_or_default(), self.worse.clone(), &self.further);
+        summary.add_unjudged(&self.books);
         let uses = self.uses(&rehearsal);
         let limits =
             (!uses.is_empty()).then_some(Qualification::Accepted).into_iter().chain(self.scope.clone());
@@ -85,6 +101,7 @@ impl Whole {
             self.reach = other.reach;
             self.worse = other.worse;
             self.further = other.further;
+            self.books = other.books;
         }
     }
 }

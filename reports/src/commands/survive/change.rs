@@ -1,6 +1,7 @@
 //! `hogwash survive --from`: rehearses the change from an old version of the system.
 
 mod blame;
+mod books;
 pub(super) mod members;
 pub(super) mod reach;
 pub(super) mod stages;
@@ -11,7 +12,7 @@ use super::{Files, Opened, SurviveArgs, about, call, despite, judge, open, say, 
 use crate::exit::Exit;
 use crate::program::Program;
 use crate::survive::{Rollout, Survey, UNMATCHED};
-use ::judge::change::{AcceptLines, Change, Condition, Unit};
+use ::judge::change::{AcceptLines, Change, Condition};
 use anyhow::{Result, anyhow};
 use catalogue::{Kind, Selector};
 use import::change::Comparison;
@@ -76,7 +77,7 @@ pub(super) fn rehearse(
     }
     outline.iter().for_each(|line| say(program, line));
     Files::of(arguments).make_folders()?;
-    let Some(opened) = open(program, arguments, new)? else { return Ok(Exit::NothingRan) };
+    let Some(mut opened) = open(program, arguments, new)? else { return Ok(Exit::NothingRan) };
     let mut notes = opened.notes();
     let mut reach = None;
     let confine =
@@ -99,16 +100,19 @@ pub(super) fn rehearse(
     }
     let old_folder = checkout.as_ref().map(|own| &*own.folder);
     let sources = Sources { plan: &comparison.plan, added: &comparison.lines, checkout: old_folder };
-    let system = &opened.system;
     let journals =
         worse::add(program, arguments, &opened, (&origin.plans, &comparison), &sources, &mut whole);
+    whole.books = books::of_unused(program, arguments, &mut opened, &whole)?;
+    let system = &opened.system;
     let mut answers = rehearsal.answers(change, &sources);
     if blame::is_due(arguments, system, &whole) {
         let blamed = blame::add(program, &opened, (&origin, &comparison), &mut answers);
         notes.extend(blamed.err().map(|error| format!("no setting is blamed: {error}")));
     }
     answers.extend(whole.further.clone());
-    let rollout = Rollout::of(&whole);
+    let (shard, mut rollout) = (arguments.campaign.shard, Rollout::of(&whole));
+    // Only `merge` has the stages of all shards.
+    rollout.complaint.retain(|_| shard.is_none_or(|shard| shard.numbers().1 == 1));
     let mut start = Start::default();
     start.warnings.clone_from(&rehearsal.warnings);
     let about = about(program, arguments, &opened.described.plan, (before, &answers), begun);
@@ -116,7 +120,6 @@ pub(super) fn rehearse(
     let survey = Survey::of(&opened.described.plan, &start, &answers, answers.len(), &about, call(program))
         .with(&rollout);
     let mut unwritten = show(program, &Files::of(arguments), &survey);
-    let shard = arguments.campaign.shard;
     unwritten.extend(shard.and_then(|shard| keep(shard, system, &whole, (&start, &answers, &about)).err()));
     let is_left =
         left.inspect(|left| say(program, left)).is_some() || system.is_late() || system.is_stopped();
@@ -169,15 +172,19 @@ fn exit(
     answers: &[Answer],
 ) -> Exit {
     let is_done = whole.staged.is_done(arguments.campaign.shard.unwrap_or_default());
-    let is_changed = whole.staged.change.units.iter().any(Unit::is_changed);
-    let is_rolled_out = whole.staged.upgrade.has_started || whole.staged.upgrade.has(Kind::Upgraded);
-    let is_cut_short = !is_done && (arguments.campaign.time_limit.is_none() || !is_rolled_out)
+    // Without a smoke test, the first answer is all that a longer time could have promised.
+    let is_cut_short = !is_done
+        && (arguments.campaign.time_limit.is_none() || !whole.staged.upgrade.has_started)
         || opened.system.campaign.has_failed_fast();
     match judge(survey, false, arguments.campaign.strict && (arguments.campaign.shard.is_none() || !is_done))
     {
         // The time limit stops runs too, and leaves the verdict.
         _ if opened.system.campaign.is_interrupted() => Exit::Interrupted,
-        Exit::Success | Exit::Undecided if !is_changed && !whole.unapplied.is_empty() => Exit::NothingRan,
+        Exit::Success | Exit::Undecided
+            if !whole.staged.change.has_effect() && !whole.unapplied.is_empty() =>
+        {
+            Exit::NothingRan
+        }
         Exit::Success if is_cut_short => Exit::NothingRan,
         Exit::Success if !arguments.check.is_empty() && answers.iter().any(Answer::has_failed) => {
             Exit::Violation

@@ -22,6 +22,8 @@ pub(super) struct Described {
     /// The safeguards of its manifests that do nothing.
     pub(super) idle: Vec<import::IdleSafeguard>,
     pub(super) is_imported: bool,
+    /// Whether its start makes a map, all of which must be judged.
+    pub(super) is_mapped: bool,
     /// Whether the user has named its client or its target.
     pub(super) is_aimed: bool,
     pub(super) declared: Declared,
@@ -169,7 +171,7 @@ pub(super) fn described_as(
     let (mut skipped, mut declared) = (BTreeMap::new(), Declared::of_scenario(path));
     let (mut is_guessed, mut file) = (false, path.to_owned());
     let (mut flags, mut installs, mut idle) = Default::default();
-    let (mut lacks_smoke_test, mut is_aimed) = (false, false);
+    let (mut lacks_smoke_test, mut is_aimed) = (false, crate::observed::aim(&arguments.set));
     let is_imported = import::is_compose(path) || import::is_kubernetes(path);
     let scenario = if is_imported {
         let project;
@@ -221,6 +223,7 @@ pub(super) fn described_as(
         notes,
         idle,
         is_imported,
+        is_mapped: is_imported || crate::observed::asks_for_map(&scenario.settings),
         is_aimed,
         declared,
         file: file.exists().then_some(file),

@@ -98,7 +98,7 @@ impl Opened<'_> {
             };
         let Described { unbuilt, skipped, costs: (costs, is_guessed), .. } = &self.described;
         start.warnings.extend(builds::warnings(unbuilt, skipped));
-        if self.described.is_imported {
+        if self.described.is_mapped {
             self.system.account(&mut start, &self.described.plan, self.described.is_aimed);
         }
         self.system.charge(&mut start, costs.clone(), *is_guessed, journal).map_err(of_start)?;

@@ -133,7 +133,11 @@ fn a_backfill_in_postgresql_blocks_updates_unless_it_has_batches() {
     needs_programs!();
     let batches = "UPDATE contacts SET n = 2 WHERE id BETWEEN 1 AND 1000
         UPDATE contacts SET n = 3 WHERE id IN (SELECT id FROM contacts WHERE n = 2 LIMIT 1000)";
-    let cases = [("UPDATE contacts SET n = 2", Some("lock of each row")), (batches, None)];
+    let batch = "UPDATE contacts SET n = 4 WHERE id IN (SELECT id FROM contacts WHERE n IS DISTINCT FROM 4 LIMIT 1000)";
+    let [together, apart] =
+        ["", "COMMIT; BEGIN;"].map(|end| format!("BEGIN; {batch}; {end} {batch}; COMMIT"));
+    let all = Some("lock of each row");
+    let cases = [("UPDATE contacts SET n = 2", all), (batches, None), (&together, all), (&apart, None)];
     assert_locks("/usr/lib/postgresql", POSTGRES, &cases);
 }
 

@@ -144,7 +144,7 @@ sed -i 's/^    def do_GET.*/&\n        if self.path == "\/news":\n            re
     let Some(project) = Project::new(old) else { return };
     let script =
         "sed -i 's/news/older/' app.py; hogwash survive --from HEAD --jobs 1 --set workload.regressions=off";
-    project.run(script, 0, &["Can it roll out? not judged", "record the requests with the old one"]);
+    project.run(script, 4, &["Can it roll out? not judged", "record the requests with the old one"]);
 }
 
 #[test]
@@ -154,6 +154,6 @@ fn a_request_for_a_route_that_the_change_adds_is_no_gap() {
 sed -i 's/^    def do_GET.*/&\n        if self.path == "\/news":\n            return self.send_error(404)/' app.py"#;
     let Some(project) = Project::new(old) else { return };
     let rehearse = "hogwash survive --from HEAD --jobs 1 --set workload.regressions=off";
-    project.run(&format!("echo '# a comment' >>app.py; {rehearse}"), 0, &["Can it roll out? not judged"]);
+    project.run(&format!("echo '# a comment' >>app.py; {rehearse}"), 4, &["Can it roll out? not judged"]);
     project.run(&format!("sed -i 's/news/older/' app.py; {rehearse}"), 0, &["Can it roll out? yes"]);
 }

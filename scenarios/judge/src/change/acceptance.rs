@@ -49,7 +49,8 @@ fn without_fingerprint(line: &str) -> &str {
     line.rsplit_once(MARK).filter(|(_, end)| is_fingerprint(end)).map_or(line, |(start, _)| start)
 }
 
-pub(super) fn line(damage: &str, subject: &str) -> String {
+/// The line that accepts each `damage` of `subject`.
+pub fn line(damage: &str, subject: &str) -> String {
     accepting(damage, PART, subject)
 }
 

@@ -59,6 +59,9 @@ pub struct Outline {
     pub(super) ending: BTreeSet<usize>,
     /// Those that get requests.
     pub(super) called: BTreeSet<usize>,
+    /// The changed servers and workers that neither a request nor a timer gives any work.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub unused: BTreeSet<usize>,
     /// Those whose new version writes to a database at its start.
     pub(super) migrating: BTreeSet<usize>,
 }

@@ -114,6 +114,22 @@ async fn are_most(store: &mut Store, rows: u64, name: &str) -> Result<bool, Stri
     Ok(rows > 1 && ask(store, &query).await?.and_then(|count| count.parse().ok()) <= Some(2 * rows))
 }
 
+/// Whether the transaction of `statement` repeats it among the `later` ones, and so keeps the locks of all its batches.
+fn is_repeated(statement: &Statement, later: &[Statement]) -> bool {
+    let mut before = statement;
+    for next in later.iter().filter(|next| next.stream == statement.stream) {
+        if !before.call.in_transaction && !before.is_joined
+            || matches!(next.call.verb, Verb::Commit | Verb::Rollback)
+        {
+            return false;
+        } else if next.call.shape == statement.call.shape {
+            return true;
+        }
+        before = next;
+    }
+    false
+}
+
 /// Whether nothing bounds the rows that `call` has just changed. In a test table, one batch has all rows too.
 async fn is_unbounded(store: &mut Store, call: &Call) -> Result<bool, String> {
     if !["UPDATE", "MERGE"].contains(&&*call.action) {
@@ -127,8 +143,12 @@ async fn is_unbounded(store: &mut Store, call: &Call) -> Result<bool, String> {
     Ok(!is_batch(&plan[0]["Plan"]))
 }
 
-/// Repeats `statement` in a session of hogwash's own.
-async fn scans_in_postgres(store: &mut Store, statement: &Statement) -> Result<Vec<Scan>, String> {
+/// Repeats `statement` in a session of hogwash's own. The migration sends the `later` ones after it.
+async fn scans_in_postgres(
+    store: &mut Store,
+    statement: &Statement,
+    later: &[Statement],
+) -> Result<Vec<Scan>, String> {
     let (call, is_last) = (&statement.call, !statement.call.in_transaction && !statement.is_joined);
     let Some(text) = repeatable(statement).filter(|_| statement.error().is_none()) else {
         return Ok(Vec::new());
@@ -152,7 +172,7 @@ async fn scans_in_postgres(store: &mut Store, statement: &Statement) -> Result<V
             locks.insert(name.clone(), mode.clone());
         } else if !has_own_transactions
             && are_most(store, rows, &now.name).await?
-            && is_unbounded(store, call).await?
+            && (is_repeated(statement, later) || is_unbounded(store, call).await?)
         {
             locks.insert(name.clone(), ROWS.to_owned());
         }
@@ -195,21 +215,22 @@ async fn needs_lock_in_mysql(store: &mut Store, call: &Call) -> Result<bool, Str
     }
 }
 
-/// Whether `call` changes most rows of its table, without a limit or a range of its primary key.
-async fn is_backfill_in_mysql(store: &mut Store, call: &Call) -> Result<bool, String> {
+/// Whether `call` changes most rows of its table, and `is_repeated` in its transaction, or has no limit or range of its primary key.
+async fn is_backfill_in_mysql(store: &mut Store, call: &Call, is_repeated: bool) -> Result<bool, String> {
     let plan = ask(store, &format!("explain format=json {}", call.text)).await?.unwrap_or_default();
     ask(store, &call.text).await?;
     let rows = ask(store, "select row_count()").await?.and_then(|rows| rows.parse().ok()).unwrap_or(0);
     // In a join, the first table gives the number of rows.
     let first = plan.split("\"table_name\"").nth(1).unwrap_or_default().replace(char::is_whitespace, "");
     let is_batch = first.contains("\"possible_keys\":[\"PRIMARY\"") || call.shape.contains(" limit ");
-    Ok(!is_batch && are_most(store, rows, &format!("`{}`", call.object)).await?)
+    Ok((is_repeated || !is_batch) && are_most(store, rows, &format!("`{}`", call.object)).await?)
 }
 
 /// Repeats `statement` in a session of hogwash's own.
 async fn scan_in_mysql(
     store: &mut Store,
-    Statement { call, reply, .. }: &Statement,
+    statement @ Statement { call, reply, .. }: &Statement,
+    later: &[Statement],
 ) -> Result<Option<Scan>, String> {
     let Some(reply) = reply.as_ref().filter(|reply| reply.is_ok && call.verb != Verb::Read) else {
         return Ok(None);
@@ -223,7 +244,7 @@ async fn scan_in_mysql(
     let changed = match &*call.action {
         // Values are known only roughly, so an error is passed over.
         "UPDATE" => {
-            return Ok((is_backfill_in_mysql(store, call).await == Ok(true))
+            return Ok((is_backfill_in_mysql(store, call, is_repeated(statement, later)).await == Ok(true))
                 .then(|| scan(&call.object, ROWS, false)));
         }
         "ALTER" => Some(call.object.as_str()),
@@ -321,7 +342,8 @@ impl Migration<'_> {
     async fn blocks(&mut self, statements: &[Statement]) -> Result<Option<Finding>, String> {
         self.prepare().await?;
         let mut sessions = BTreeMap::new();
-        for statement in statements {
+        for (done, statement) in (1..).zip(statements) {
+            let later = &statements[done..];
             let Some(store) = sessions
                 .entry((statement.stream, &statement.database))
                 .or_insert_with(|| self.store(statement))
@@ -329,8 +351,8 @@ impl Migration<'_> {
                 continue;
             };
             let scans = match statement.call.protocol {
-                Protocol::Postgres => scans_in_postgres(store, statement).await,
-                _ => scan_in_mysql(store, statement).await.map(Vec::from_iter),
+                Protocol::Postgres => scans_in_postgres(store, statement, later).await,
+                _ => scan_in_mysql(store, statement, later).await.map(Vec::from_iter),
             };
             let scans = scans.map_err(|why| format!("hogwash can't repeat `{}`: {why}", statement.text()))?;
             if let Some(finding) = scans.iter().find_map(|scan| self.blocked_by(scan, statement)) {

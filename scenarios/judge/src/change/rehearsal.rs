@@ -10,13 +10,16 @@ use super::stages::Stages;
 use super::untouched::Uses;
 use super::versions::{close_gaps, record, references};
 use super::{
-    Change, Kind, News, Platform, Users, Version, admission, first, load, migrations, pooled, race, tell,
+    Change, Group, Kind, News, Platform, Users, Version, admission, first, load, migrations, pooled, race,
+    tell,
 };
 use crate::command::{Command, Depth};
+use crate::future::Work;
 use crate::lesson::{LEARNED, Lesson};
 use crate::settings;
 use Version::Old;
 use catalogue::Kind as QuestionKind;
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 impl From<Down> for String {
@@ -129,6 +132,22 @@ fn outline(rig: &Rig, book: &Book, new_book: Option<&Book>) -> Outline {
                 || rig.nodes(old).iter().any(|node| rig.statements.borrow().callees.contains(node))
         })
     };
+    let steps =
+        [book].into_iter().chain(new_book).flat_map(|book| &book.script.exchanges).flat_map(|one| &one.path);
+    let roles = steps.flat_map(|step| [&step.from, &step.to]).chain(timers(book).map(|work| &work.role));
+    let working = BTreeSet::from_iter(roles.map(|role| rig.change.name_of(role)));
+    let is_unused = |index: &usize| {
+        let unit = &rig.change.units[*index];
+        let mut groups = unit.groups.values();
+        let works = |group: &Group| {
+            group.is_entrance || group.containers.iter().any(|one| working.contains(one.name.as_str()))
+        };
+        unit.is_changed()
+            && unit.kind == Kind::Server
+            && unit.is_in(Old)
+            && !is_called(index)
+            && !groups.any(works)
+    };
     Outline {
         serves: book.new.is_some(),
         is_settled: false,
@@ -148,19 +167,23 @@ fn outline(rig: &Rig, book: &Book, new_book: Option<&Book>) -> Outline {
         has_steps: book.script.exchanges.iter().any(|exchange| !exchange.path.is_empty()),
         ending: units().filter(|unit| rig.change.units[*unit].kind == Kind::Job).collect(),
         called: units().filter(is_called).collect(),
+        unused: units().filter(is_unused).collect(),
         migrating: rig.migrating.clone(),
     }
 }
 
-fn uses(Book { script, old, .. }: &Book) -> Uses {
-    let futures = old
-        .seen
-        .iter()
-        .filter_map(|seen| if let Event::Future(all) = &seen.event { Some(all) } else { None });
+/// What the timers of the old version do.
+fn timers(book: &Book) -> impl Iterator<Item = &Work> {
+    let seen = book.old.seen.iter();
+    let futures = seen.filter_map(|seen| if let Event::Future(all) = &seen.event { Some(all) } else { None });
+    futures.flatten().flat_map(|period| &period.work)
+}
+
+fn uses(book @ Book { script, .. }: &Book) -> Uses {
     Uses {
         reads: [script.cuts.full, script.cuts.end].into_iter().flat_map(|cut| script.reads(cut)).collect(),
         jobs: (0..script.cuts.end).filter(|index| script.exchanges[*index].has_job()).collect(),
-        has_timers: futures.flatten().any(|period| !period.work.is_empty()),
+        has_timers: timers(book).next().is_some(),
     }
 }
 

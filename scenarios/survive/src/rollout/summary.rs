@@ -5,10 +5,11 @@ mod order;
 pub use order::Order;
 
 use super::accepted::{ACCEPTED, SPENT};
-use crate::change::{Qualification, Rehearsal, UNCOMPARED, scope, words};
+use crate::change::{Qualification, Rehearsal, is_late, scope, words};
 use crate::reach::Reach;
 use crate::worse::Tally;
 use catalogue::Kind;
+use invariants::books::Books;
 use judge::change::{Answer, Change, Finding, Harm, Stage, StageKind, Version};
 use serde::{Deserialize, Serialize};
 use sim::text::counted;
@@ -77,6 +78,14 @@ impl Summary {
         }
     }
 
+    /// Takes back a "yes" if `books` have a gap.
+    pub(super) fn add_unjudged(&mut self, books: &Books) {
+        if let Some((subject, _)) = books.gaps().next().filter(|_| self.is_yes()) {
+            self.answers[0].1 = not_known(&format!("the work of {subject}"));
+            self.scope.clear();
+        }
+    }
+
     /// Each question and its whole answer, for a reader.
     pub fn lines(&self) -> impl Iterator<Item = (&str, String)> {
         let all = self.answers.iter().map(|(label, answer)| match (label.as_str(), &self.order) {
@@ -130,6 +139,10 @@ impl Summary {
     }
 }
 
+fn not_known(gap: &str) -> String {
+    format!("not known. Nothing fails, but this isn't judged: {gap}")
+}
+
 /// Whether `finding` fails, or would in a rollout that reaches its stage.
 fn fails_if_reached(finding: &Finding, change: &Change) -> bool {
     Finding { stage: Stage { is_reached: true, ..finding.stage.clone() }, ..finding.clone() }.fails(change)
@@ -150,25 +163,28 @@ impl Rehearsal {
         let order =
             safe.filter(|_| failures.is_empty()).and_then(|safe| Order::of(&self.answers, safe, change));
         let mut scope = Vec::new();
-        let rolls_out = match (failures.first(), self.gap()) {
-            (Some(first), _) if safe.is_some() => format!("only in a safe order. {}", words::headline(first)),
-            (Some(first), _) => format!("no. {}", words::headline(first)),
-            (None, Some(gap)) => format!("not known. Nothing fails, but this isn't judged: {gap}"),
-            (None, None) if !change.only.is_empty() => {
-                "not known. Nothing fails in the chosen questions".to_owned()
-            }
-            (None, None) => {
-                // What a safe order avoids needs no downtime.
-                let unavoidable =
-                    if order.is_some() { self.in_any_order().collect() } else { warnings.clone() };
-                scope.extend(downtime(&unavoidable, change));
-                scope.extend(self.qualifications.iter().cloned());
-                if self.open().next().is_some() && !scope.contains(&Qualification::UpgradeOnly) {
-                    scope.push(Qualification::UpgradeOnly);
+        let rolls_out =
+            match (failures.first(), self.gaps().min_by_key(|gap| !gap.question.is(Kind::Unapplied))) {
+                (Some(first), _) if safe.is_some() => {
+                    format!("only in a safe order. {}", words::headline(first))
                 }
-                "yes".to_owned()
-            }
-        };
+                (Some(first), _) => format!("no. {}", words::headline(first)),
+                (None, Some(gap)) => not_known(&gap.question.text),
+                (None, None) if !change.only.is_empty() => {
+                    "not known. Nothing fails in the chosen questions".to_owned()
+                }
+                (None, None) => {
+                    // What a safe order avoids needs no downtime.
+                    let unavoidable =
+                        if order.is_some() { self.in_any_order().collect() } else { warnings.clone() };
+                    scope.extend(downtime(&unavoidable, change));
+                    scope.extend(self.qualifications.iter().cloned());
+                    if self.open().next().is_some() && !scope.contains(&Qualification::UpgradeOnly) {
+                        scope.push(Qualification::UpgradeOnly);
+                    }
+                    "yes".to_owned()
+                }
+            };
         let mut answers = vec![
             (ROLLS_OUT, rolls_out),
             (ORDER, bare_order(safe, !failures.is_empty(), change)),
@@ -200,23 +216,19 @@ impl Rehearsal {
 
     /// The answers that aren't judged.
     fn open(&self) -> impl Iterator<Item = &Answer> {
-        self.answers.iter().filter(|answer| answer.unjudged.is_some())
+        self.answers
+            .iter()
+            .filter(|answer| answer.unjudged.is_some() && !self.waived.contains(&answer.question.id))
     }
 
-    /// The question that keeps the first answer from being "yes", since it isn't judged.
-    fn gap(&self) -> Option<&str> {
+    /// The answers that keep the first one from being "yes", since they aren't judged.
+    pub(super) fn gaps(&self) -> impl Iterator<Item = &Answer> {
         // The upgrade ends with its first answer, or else its outline. A time limit that cuts later stages short leaves its answer.
         let is_narrow = self.qualifications.contains(&Qualification::UpgradeOnly);
         let counts =
             |kind: Kind| OF_UPGRADE.contains(&kind) || kind == Kind::Unfinished && self.outline.is_none();
-        let is_late = |answer: &Answer| {
-            answer.question.is(Kind::Unfinished) || answer.unjudged.as_deref() == Some(UNCOMPARED)
-        };
         let open = self.open().filter(|answer| !self.has_started || !is_late(answer));
-        let gaps = open
-            .map(|answer| &answer.question)
-            .filter(|question| !is_narrow || question.kind().is_some_and(counts));
-        gaps.min_by_key(|question| !question.is(Kind::Unapplied)).map(|question| question.text.as_str())
+        open.filter(move |answer| !is_narrow || answer.question.kind().is_some_and(counts))
     }
 
     fn rolls_back(&self, broken: &[&Finding], change: &Change) -> String {

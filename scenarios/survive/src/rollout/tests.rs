@@ -183,3 +183,26 @@ fn a_survey_gives_each_finding_to_its_question_and_a_bad_configuration_only_warn
         assert_eq!(answer.broken.first().map(|one| one.severity().fails()), fails, "{case}");
     }
 }
+
+#[test]
+fn stages_that_a_time_limit_leaves_out_are_a_gap_that_no_line_accepts() {
+    let mut whole = passed();
+    assert!(whole.complaint().is_empty());
+    whole.staged.upgrade.unfinished = Some("2 stages without an answer".to_owned());
+    whole.accept_lines[0].push(change::accept_line("unjudged", &Question::new(Kind::Unfinished, "").id));
+    assert!(first_line(&whole).starts_with("not judged"));
+    assert!(whole.complaint()[0].ends_with("2 stages without an answer"));
+}
+
+#[test]
+fn the_printed_line_accepts_its_gap_and_no_other() {
+    let mut whole = Whole { unapplied: vec!["web: cap_drop".to_owned()], ..passed() };
+    let line = whole.complaint()[1].split_once("rules file: ").unwrap().1.to_owned();
+    whole.accept_lines[0].push(line);
+    assert_eq!(
+        (&*first_line(&whole), whole.complaint().len()),
+        ("yes, with what your rules file accepts", 0)
+    );
+    whole.unapplied.push("web: sysctls".to_owned());
+    assert!(first_line(&whole).starts_with("not judged") && !whole.complaint().is_empty());
+}

@@ -10,7 +10,7 @@ use std::sync::Arc;
 pub(super) const SETTINGS: &[Setting] = &[
     Setting {
         name: sim::description::map::Map::KEY,
-        why: "set by hogwash for a compose file: what a run without faults has shown of its programs, connections and writes",
+        why: "what a run without faults has shown of the programs, connections and writes: a compose file gets that, and so does a scenario that has `{}` here",
         default: "",
         kind: SettingKind::Text,
     },

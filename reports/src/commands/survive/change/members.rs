@@ -136,8 +136,17 @@ pub(in crate::commands::survive) fn rehearse(
     }
     let about = about(program, arguments, &plans[1], (before, &answers), begun);
     let about = About { notes, file: opened.described.file.clone(), ..about };
-    let (start, rollout) =
-        (Start::default(), Rollout { summary, outline, stages, differences: Vec::new(), is_one_run: true });
+    let (start, rollout) = (
+        Start::default(),
+        Rollout {
+            summary,
+            outline,
+            stages,
+            differences: Vec::new(),
+            is_one_run: true,
+            complaint: Vec::new(),
+        },
+    );
     let survey = Survey::of(&plans[1], &start, &answers, answers.len(), &about, call(program)).with(&rollout);
     let unwritten = show(program, &Files::of(arguments), &survey);
     let exit = match judge(&survey, false, arguments.campaign.strict) {
