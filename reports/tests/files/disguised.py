@@ -12,6 +12,7 @@ import json
 import os
 import socket
 import socketserver
+import ssl
 import sys
 import threading
 import time
@@ -23,6 +24,9 @@ from typing import Any
 BUG, DISGUISES = os.environ["BUG"], os.environ["DISGUISES"].split()
 TOPIC, FIELD = ("parcels", "ref") if "names" in DISGUISES else ("orders", "id")
 STORE = "queue" if "one-store" in DISGUISES else "db"
+# Only the first flow is encrypted, and the second is correct: it must not pass for both.
+HAS_TLS = "tls" in DISGUISES and not sys.argv[2:]
+BUG = "none" if "tls" in DISGUISES and not HAS_TLS else BUG
 LEASE = 20
 TAKE = """
 local job = redis.call('zrangebyscore', KEYS[1], 0, ARGV[1], 'limit', 0, 1)[1]
@@ -32,7 +36,13 @@ return job or ''"""
 
 class Redis:
     def __init__(self, host: str) -> None:
-        self.file = socket.create_connection((host, 6379), timeout=10).makefile("rwb")
+        has_tls = HAS_TLS and host == "queue"
+        link = socket.create_connection((host, 6380 if has_tls else 6379), timeout=10)
+        if has_tls:
+            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+            context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+            link = context.wrap_socket(link)
+        self.file = link.makefile("rwb")
 
     def __call__(self, *words: object) -> Any:
         parts = [word if isinstance(word, bytes) else str(word).encode() for word in words]

@@ -24,6 +24,10 @@ const OTHERS: [&str; 11] = [
     "filter",
 ];
 const SYSTEMS: usize = 6;
+/// One more system has these, since TLS hides all other disguises of its flow.
+const ENCRYPTED: [&str; 4] = ["stream", "json", "second-flow", "tls"];
+const WITH_TLS: &str = "fsync always --tls-port 6380 --tls-cert-file /tls.pem --tls-key-file /tls.pem --tls-auth-clients no, \
+    volumes: ['./tls.pem:/tls.pem']";
 
 fn compose(bug: &str, disguises: &[&str]) -> String {
     let has = |disguise| disguises.contains(&disguise);
@@ -44,7 +48,11 @@ fn compose(bug: &str, disguises: &[&str]) -> String {
     format!(
         "{}name: shop\nservices:\n  queue: {}\n  db: {redis}\n{}x-hogwash: {{ poison-messages: false, second-consumer: false{} }}\n",
         if has("comment") { "# appendfsync no\n# ports: ['80:80']\n" } else { "" },
-        if has("own-protocol") { program("carry", "") } else { redis.to_owned() },
+        match () {
+            () if has("own-protocol") => program("carry", ""),
+            () if has("tls") => redis.replace("fsync always", WITH_TLS),
+            () => redis.to_owned(),
+        },
         String::from_iter([(producer, "produce"), (consumer, "consume")].into_iter().chain(second).map(own)),
         // It keeps all in memory.
         if has("own-protocol") { ", managed: queue" } else { "" },
@@ -56,6 +64,12 @@ fn fuzz(bug: &str, disguises: &[&str]) -> (i32, String) {
     let folder = tempfile::tempdir().unwrap();
     std::fs::write(folder.path().join("app.py"), APP).unwrap();
     std::fs::write(folder.path().join("compose.yaml"), compose(bug, disguises)).unwrap();
+    if disguises.contains(&"tls") {
+        let request =
+            "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=queue -keyout -";
+        let pem = Command::new("openssl").args(request.split(' ')).output().unwrap().stdout;
+        std::fs::write(folder.path().join("tls.pem"), pem).unwrap();
+    }
     let output = Command::new(env!("CARGO_BIN_EXE_hogwash"))
         .args(["fuzz", "compose.yaml", "--jobs", "1", "--fail-fast", "--set", "workload.effects-within=50s"])
         .args(["--seeds", if bug == "none" { "3" } else { "9" }])
@@ -70,7 +84,7 @@ fn fuzz(bug: &str, disguises: &[&str]) -> (i32, String) {
 }
 
 #[test]
-#[ignore = "slow: it fuzzes eighteen pipelines"]
+#[ignore = "slow: it fuzzes twenty-one pipelines"]
 fn no_disguise_turns_the_verdict_on_a_pipeline_into_its_opposite() {
     needs_programs!();
     if is_missing("redis") {
@@ -79,6 +93,7 @@ fn no_disguise_turns_the_verdict_on_a_pipeline_into_its_opposite() {
     let seed = std::env::var("HOGWASH_DISGUISES").map_or(0, |seed| seed.parse().unwrap());
     let (mut others, mut wrong, mut unjudged) = (OTHERS, Vec::new(), 0);
     let mut rng = Stream::named(seed, "disguises");
+    let mut systems = vec![ENCRYPTED.to_vec()];
     for number in 0..SYSTEMS {
         // Each round of three has each disguise once.
         if number % CARRIERS.len() == 0 {
@@ -87,6 +102,9 @@ fn no_disguise_turns_the_verdict_on_a_pipeline_into_its_opposite() {
         let mut disguises = vec![CARRIERS[number % 3], PAYLOADS[(number + number / 3) % 3]];
         let fits = |other: &&str| *other != "one-store" || CARRIERS[number % 3] != "own-protocol";
         disguises.extend(others.into_iter().skip(number % 3).step_by(3).filter(fits));
+        systems.push(disguises);
+    }
+    for disguises in systems {
         for (bug, right, word) in
             [("none", 0, "nothing lost"), ("early", 1, "is lost"), ("twice", 1, "is doubled")]
         {
@@ -100,6 +118,6 @@ fn no_disguise_turns_the_verdict_on_a_pipeline_into_its_opposite() {
             }
         }
     }
-    eprintln!("{unjudged} of {} aren't judged", 3 * SYSTEMS);
+    eprintln!("{unjudged} of {} aren't judged", 3 * (SYSTEMS + 1));
     assert!(wrong.is_empty() && unjudged <= SYSTEMS, "{}", wrong.join("\n"));
 }
