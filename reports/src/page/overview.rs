@@ -301,6 +301,9 @@ fn nodes(page: &Page<'_>, data: &Data<'_>, axis: Axis) -> Vec<Row> {
     let mut all = Vec::new();
     for (lane, node) in (0..).zip(&page.run.plan.nodes).filter(|(_, node)| !node.is_client()) {
         let index = NodeIndex(lane);
+        if page.happened.is_unused(&page.run.plan, index) {
+            continue;
+        }
         let hit = hits(page, data, index).into_iter();
         let down = data.down.iter().filter(|down| down.lane == lane).map(|down| Span {
             to_ns: down.to_ns,

@@ -41,7 +41,7 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
 
 /// Every exit. Of many, those that no fault has ordered come first.
 fn details(run: &Subject<'_>) -> Vec<Block> {
-    let mut all = Vec::from_iter(run.happened.exits.all());
+    let mut all = Vec::from_iter(run.happened.own_exits(run.plan));
     if all.len() > EXITS_MOST {
         all.sort_by_key(|exit| exit.why.is_none());
     }

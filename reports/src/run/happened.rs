@@ -2,6 +2,7 @@
 
 use crate::run::loss::{self, Confirmations};
 use crate::run::messages::Hops;
+use invariants::messages::{SCALABLE, first_of};
 use invariants::outage::Outage;
 use invariants::processes::Exit;
 use review::harm;
@@ -102,6 +103,11 @@ struct Version {
     first_ns: u64,
     nodes: BTreeSet<NodeIndex>,
     condemned_ns: Option<u64>,
+}
+
+fn is_second_copy(plan: &Plan, node: NodeIndex) -> bool {
+    let scalable = plan.settings.get(SCALABLE).map_or("", String::as_str);
+    plan.nodes.get(node.0 as usize).is_some_and(|node| first_of(&node.role, scalable) != node.role)
 }
 
 impl Happened {
@@ -231,6 +237,16 @@ impl Happened {
             plan.nodes.get(exit.node.0 as usize).is_some_and(|node| programs.contains(&node.role.as_str()))
         };
         self.exits.all().iter().filter(|exit| exit.why.is_some()).filter(is_program).collect()
+    }
+
+    /// The exits of a run of `plan`, without those by which hogwash holds back the second copy of a consumer.
+    pub(crate) fn own_exits(&self, plan: &Plan) -> impl Iterator<Item = &Exit> {
+        self.exits.all().iter().filter(|exit| exit.booted_ns > 0 || !is_second_copy(plan, exit.node))
+    }
+
+    /// Whether `node` is a second copy that this run never uses.
+    pub(crate) fn is_unused(&self, plan: &Plan, node: NodeIndex) -> bool {
+        is_second_copy(plan, node) && self.own_exits(plan).all(|exit| exit.node != node)
     }
 
     /// Accepted requests that were never done.
