@@ -162,7 +162,8 @@ pub(crate) fn without_place(text: &str) -> String {
     here.map_or_else(|| text.to_owned(), |here| text.replace(&*here.to_string_lossy(), "."))
 }
 
-/// Removes the variables that a suite has of its shell by their names alone. Each shard has a shell of its own, with its number.
+/// Removes the variables that a suite has of its shell by their names alone, and its date. Each shard has a shell of its own, with its
+/// number, and may begin on another day.
 pub(crate) fn without_shell(settings: &mut BTreeMap<String, String>, secrets: &mut Secrets) {
     let is_of_suite =
         |name: &&String| name.strip_suffix(".env").is_some_and(|role| Runner::of(settings, role).is_some());
@@ -173,6 +174,7 @@ pub(crate) fn without_shell(settings: &mut BTreeMap<String, String>, secrets: &m
             words.extract_if(.., |own| *own == word).count() == 0
         });
         settings.insert(name, shell_words::join(words));
+        settings.remove(crate::planner::START_DATE);
     }
 }
 

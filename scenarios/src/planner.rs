@@ -34,7 +34,7 @@ use std::collections::BTreeMap;
 /// The override that sets the objective `errors-for`.
 pub const ERRORS_FOR: &str = "objectives.errors-for";
 /// The `start-date` of a compose file or of the command line.
-const START_DATE: &str = "workload.start-date";
+pub(crate) const START_DATE: &str = "workload.start-date";
 const PORTABLE: &str = "workload.portable";
 
 /// Makes every choice of `scenario`. The same arguments give the same plan on every machine.

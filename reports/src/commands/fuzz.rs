@@ -191,8 +191,7 @@ fn started(arguments: &FuzzArgs, selection: &Selection) -> Result<Started> {
     Ok(Started {
         files: selection.files.clone(),
         // The commands that repeat single runs refuse that setting.
-        set: arguments
-            .overrides()
+        set: suite::dated(arguments)
             .into_iter()
             .filter(|(name, _)| ![set::OF_SWEEPS, scenarios::scope::SWEEP_RUNS].contains(&name.as_str()))
             .collect(),

@@ -178,6 +178,7 @@ fn of_stalls(fact: &Fact) -> String {
             format!("thread {thread} ({name}) is held for {length} {moment}{}", place(stack))
         }
         Fact::Waiter { thread, wait, stack } => format!("{thread} {wait}{}", place(stack)),
+        Fact::Test { step, detail, .. } if step == "list" => detail.clone(),
         Fact::Test { name, step, detail } => {
             let verb = sim::suite::Step::named(step).map_or(step.as_str(), |step| step.verb());
             let why = detail.lines().next().map_or(String::new(), |line| format!(": {line}"));

@@ -3,6 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "projects are files")]
 
 mod builds;
+mod choices;
 mod results;
 mod runners;
 
@@ -19,7 +20,7 @@ const PACKAGE: (&str, &str) =
 const MODULE: (&str, &str) = ("go.mod", "module shop\ngo 1.27\n");
 const POM: &str = include_str!("../files/suites/java/pom.xml");
 
-struct Project(TempDir);
+pub(crate) struct Project(TempDir);
 
 impl Project {
     /// A copy of the suite `name`. `None` if the shell's `line` fails, since the host lacks a program.
@@ -30,7 +31,7 @@ impl Project {
     }
 
     /// The same for a suite of these `files`.
-    fn with(files: &[(&str, &str)], line: &str) -> Option<Self> {
+    pub(crate) fn with(files: &[(&str, &str)], line: &str) -> Option<Self> {
         let project = Self(tempfile::tempdir().unwrap());
         files.iter().for_each(|(name, text)| project.write(name, text));
         project.needing(line)
@@ -51,7 +52,7 @@ impl Project {
     }
 
     /// The exit code of `line`, and all that it prints.
-    fn shell(&self, line: &str) -> (i32, String) {
+    pub(crate) fn shell(&self, line: &str) -> (i32, String) {
         let own = std::path::Path::new(env!("CARGO_BIN_EXE_hogwash")).parent().unwrap().display();
         let mut shell = Command::new("sh");
         shell

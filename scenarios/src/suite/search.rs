@@ -102,12 +102,14 @@ impl Examined {
             || self.seeds >= FIRST_SEEDS / 2 && self.never_starts()
     }
 
-    /// Counts the runs of one seed. Each test counts in the first that has it.
-    fn add(&mut self, Made { trials, is_repeatable }: Made) {
+    /// Counts the runs of one seed. Each test counts in the first in which it ran.
+    fn add(&mut self, Made { trials, is_repeatable, gap }: Made) {
         let mut counted = BTreeSet::new();
         for trial in &trials {
             self.first.get_or_insert_with(|| trial.clone());
-            for (name, end) in trial.tests.iter().filter(|(name, _)| counted.insert(*name)) {
+            for (name, end) in
+                trial.tests.iter().filter(|(name, end)| !end.step.has_run() || counted.insert(*name))
+            {
                 self.tests.entry(name.clone()).or_default().add(name, end, trial);
             }
             if let Some(error) = trial.error.as_ref().filter(|_| !trial.is_empty) {
@@ -115,6 +117,9 @@ impl Examined {
             }
         }
         let Some(first) = trials.first() else { return };
+        if let Some(gap) = gap {
+            self.errors.entry(gap).or_default().insert(first.plan.seed);
+        }
         self.not_deterministic.extend((!is_repeatable).then_some(first.plan.seed));
         if first.error.is_none() && first.names(TESTS) == self.first.as_ref().unwrap_or(first).names(TESTS) {
             *self.runs.entry(first.kind()).or_default() += 1;
@@ -134,6 +139,8 @@ struct Job {
 struct Made {
     trials: Vec<Arc<Trial>>,
     is_repeatable: bool,
+    /// Why tests haven't run, if only known failures have kept them from it.
+    gap: Option<String>,
 }
 
 /// One of the `files` that had another content in `trial`.
@@ -171,8 +178,9 @@ impl Search<'_> {
     }
 
     fn make(&self, job: &Job) -> Result<Made, ScenarioError> {
-        let Options { bench, overrides, twice, ran, .. } = *self.options;
-        let (mut made, mut skipped) = (Made { trials: Vec::new(), is_repeatable: true }, job.skipped.clone());
+        let Options { bench, overrides, twice, ran, is_known, base, .. } = *self.options;
+        let mut made = Made { trials: Vec::new(), is_repeatable: true, gap: None };
+        let mut skipped = job.skipped.clone();
         loop {
             let lists = [(TESTS, &job.only), (SKIP_TESTS, &skipped)]
                 .into_iter()
@@ -193,10 +201,24 @@ impl Search<'_> {
             }
             made.is_repeatable &= !twice || !self.differs(&trial)?;
             ran(job.suite, &trial);
-            let fatal = Vec::from_iter(trial.fatal().filter(|name| !skipped.contains(name)).cloned());
+            // A failure of the baseline doesn't fail the command, so it mustn't keep other tests from running.
+            let is_accepted = trial.failed().all(|name| is_known(job.suite, name));
+            let left_out = trial.left_out.clone().filter(|_| is_accepted);
+            let fatal = match left_out {
+                Some(_) => Vec::from_iter(trial.failed()),
+                None => Vec::from_iter(trial.fatal()),
+            };
+            let fatal = fatal.into_iter().filter(|name| !name.is_empty() && !skipped.contains(name));
+            let fatal = Vec::from_iter(fatal.cloned());
             made.trials.push(Arc::new(trial));
-            if fatal.is_empty() || fatal == job.only || made.trials.len() > RESTARTS_MAX || self.is_over() {
+            if fatal.is_empty() {
+                return Ok(Made { gap: left_out, ..made });
+            } else if fatal == job.only || self.is_over() && job.seed != base {
                 return Ok(made);
+            } else if made.trials.len() > RESTARTS_MAX || self.is_over() {
+                let why =
+                    "known failures have ended its program before its last test: fix some, or use `--skip`";
+                return Ok(Made { gap: is_accepted.then(|| why.to_owned()), ..made });
             }
             skipped.extend(fatal);
         }
@@ -300,10 +322,17 @@ impl Search<'_> {
         for name in names {
             self.results[suite].tests.entry(name.clone()).and_modify(|test| test.is_new = true);
         }
-        let seeds = self.options.seeds;
-        let rounds = (seeds..seeds.saturating_add(seeds.min(FURTHER_MAX))).filter(|_| !names.is_empty());
-        self.run(&Vec::from_iter(rounds.map(|round| self.job(suite, round, Some(names.to_vec())))), 0.8)
-            .map(drop)
+        if names.is_empty() {
+            return Ok(());
+        }
+        // A test may need those before it, and a runner may demand their coverage. Then all tests run.
+        let Options { base, seeds, .. } = *self.options;
+        let plain = (0..).find(|round| SeedKind::of(base.wrapping_add(*round)) == SeedKind::Plain);
+        let control = self.make(&self.job(suite, plain.unwrap_or(0), Some(names.to_vec())));
+        let is_fine = |trial: &Arc<Trial>| trial.error.is_none() && trial.failed().next().is_none();
+        let only = control.is_ok_and(|made| made.trials.iter().all(is_fine)).then(|| names.to_vec());
+        let rounds = seeds..seeds.saturating_add(seeds.min(FURTHER_MAX));
+        self.run(&Vec::from_iter(rounds.map(|round| self.job(suite, round, only.clone()))), 0.8).map(drop)
     }
 
     /// Runs the test `name`, which has failed, alone.

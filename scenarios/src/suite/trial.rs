@@ -87,6 +87,7 @@ struct Seen {
     output: Vec<String>,
     ended_ns: u64,
     is_complete: bool,
+    left_out: Option<String>,
 }
 
 impl Seen {
@@ -115,6 +116,7 @@ impl Seen {
                     held.lasted_ns = held.lasted_ns.min(event.at_ns - held.at_ns);
                 }
             }
+            Fact::Test { step, detail, .. } if step == "list" => self.left_out = Some(detail.clone()),
             Fact::Test { name, step, detail } => {
                 let Some(step) = Step::named(step) else { return };
                 let is_outside = step.is_failure() && !self.begun.contains_key(name);
@@ -170,6 +172,8 @@ pub struct Trial {
     pub error: Option<String>,
     /// Whether the program ended well without running a test. `error` then says why.
     pub is_empty: bool,
+    /// Which tests its runner never got to after a failure, as with `pytest -x`.
+    pub(super) left_out: Option<String>,
     /// The digests of the host's files that it has used, by path.
     pub(super) files: BTreeMap<String, String>,
     /// Where it is written, if a test has failed and it has ended. An error says why it isn't.
@@ -208,7 +212,7 @@ impl Trial {
             }
             Ending::Bug(message) => panic!("{message}"),
         };
-        let Seen { tests, held, output, ended_ns, is_complete, .. } = seen;
+        let Seen { tests, held, output, ended_ns, is_complete, left_out, .. } = seen;
         let is_empty = is_complete && !tests.values().any(|end| end.step.has_run());
         Self {
             plan,
@@ -219,6 +223,7 @@ impl Trial {
             ended_ns,
             error,
             is_empty,
+            left_out,
             files: BTreeMap::new(),
             draft: None,
         }
@@ -250,6 +255,11 @@ impl Trial {
     /// The end of the test `name`, if it failed.
     pub fn failure(&self, name: &str) -> Option<&TestEnd> {
         self.tests.get(name).filter(|end| end.step.is_failure())
+    }
+
+    /// The tests that have failed.
+    pub(super) fn failed(&self) -> impl Iterator<Item = &String> {
+        self.tests.iter().filter(|(_, end)| end.step.is_failure()).map(|(name, _)| name)
     }
 
     /// The tests that have ended the program, so that later ones didn't run.

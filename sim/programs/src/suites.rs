@@ -138,8 +138,9 @@ impl Suite {
             Runner::Node => {
                 let hooks = [
                     ("reporter.mjs", include_str!("suites/reporter.mjs")),
-                    ("skip.cjs", include_str!("suites/skip.cjs")),
+                    ("preload.cjs", include_str!("suites/preload.cjs")),
                 ];
+                program.environment.get_mut("NODE_OPTIONS").into_iter().for_each(node::drop_reporters);
                 program.texts.extend(hooks.map(|(name, text)| (format!("{HOOKS}/{name}"), text.to_owned())));
             }
             Runner::Pytest | Runner::Unittest => {
@@ -171,7 +172,8 @@ pub(crate) fn run(
     me: usize,
     say: impl Fn(&str) + 'static,
 ) -> impl Future<Output = Result<End, Refusal>> + Send + 'static {
-    let progress: Option<Shared> = suite.map(|suite| Arc::new(Mutex::new(Progress::new(suite))));
+    let progress: Option<Shared> =
+        suite.map(|suite| Arc::new(Mutex::new(Progress::new(suite, &program.command))));
     let hearing = progress.clone();
     let mut end = Box::pin(crate::run(program, names, me, move |line| {
         let (Line::Output(text) | Line::Error(text)) = line;

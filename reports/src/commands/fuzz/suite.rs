@@ -14,7 +14,7 @@ mod today;
 mod unit;
 
 pub(crate) use hosted::move_store;
-pub(super) use project::portable;
+pub(super) use project::{dated, portable};
 pub(crate) use today::Today;
 
 use crate::baseline::Acceptance;

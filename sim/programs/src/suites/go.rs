@@ -71,6 +71,8 @@ struct Log {
 #[derive(Default)]
 pub(super) struct Reader {
     is_framed: bool,
+    /// Whether the runner begins no test after a failure.
+    fails_fast: bool,
     /// The process that runs the tests, until its last line. A test may start another test binary.
     process: Option<i32>,
     /// The test whose log follows.
@@ -109,6 +111,18 @@ fn accesses(report: &[String]) -> String {
 }
 
 impl Reader {
+    /// For the program of `command`, which may be within a line for a shell.
+    pub(super) fn new(command: &[String]) -> Self {
+        let has = |flag: &str| command.iter().any(|word| word.contains(flag));
+        let fails_fast = has("-test.failfast") && !has("-test.failfast=false");
+        Self { is_framed: has("-test.v=test2json"), fails_fast, ..Self::default() }
+    }
+
+    /// Whether a failure may have kept tests from running.
+    pub(super) fn has_stopped(&self) -> bool {
+        self.fails_fast && !self.failed.is_empty()
+    }
+
     /// `is_assertion` tells whether a failure is being printed.
     pub(super) fn read(
         &mut self,

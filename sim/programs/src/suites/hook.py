@@ -5,6 +5,7 @@ PYTEST_DONT_REWRITE
 
 from __future__ import annotations
 
+import importlib
 import json
 import os
 import signal
@@ -17,8 +18,10 @@ if TYPE_CHECKING:
     from typing import Any
 
 IS_PYTEST = "hogwash_tests" in os.environ.get("PYTEST_PLUGINS", "")
-ONLY = os.environ.pop("HOGWASH_TESTS", "").splitlines()
-SKIPPED = os.environ.pop("HOGWASH_SKIP_TESTS", "").splitlines()
+# A worker of pytest-xdist only chooses tests. Its controller reports them.
+IS_WORKER = bool(os.environ.pop("HOGWASH_WORKER", ""))
+CHOICE = {name: os.environ.pop(name, "") for name in ("HOGWASH_TESTS", "HOGWASH_SKIP_TESTS")}
+ONLY, SKIPPED = (names.splitlines() for names in CHOICE.values())
 # Tells these facts from what tests print.
 MARKER = "\x1e"
 # Runners and tests replace the standard error later.
@@ -28,6 +31,8 @@ PROCESS = os.getpid()
 write, dumps, getpid = os.write, json.dumps, os.getpid
 # By test, its step and its detail so far.
 results: dict[str, tuple[str, str]] = {}
+# Whether pytest runs tests although a file can't be collected, and whether a worker has listed them.
+goes_on = is_listed = False
 
 
 class Loaded(Warning):
@@ -35,7 +40,7 @@ class Loaded(Warning):
 
 
 def say(fact: str, **fields: str) -> None:
-    if getpid() == PROCESS:
+    if getpid() == PROCESS and not IS_WORKER:
         write(OUTPUT, (MARKER + dumps({"fact": fact, **fields}) + "\n").encode())
 
 
@@ -91,6 +96,35 @@ def report_threads(_: int, interrupted: Any) -> None:
         say("waiter", thread=f"thread {thread.name}", wait="waits", stack=" <- ".join(calls[:40]))
 
 
+def pytest_sessionstart(session: Any) -> None:
+    global goes_on
+    config = session.config
+    goes_on = config.option.continue_on_collection_errors or config.pluginmanager.has_plugin("dsession")
+
+
+def pytest_xdist_setupnodes() -> None:
+    plugins = filter(None, [os.environ.get("PYTEST_PLUGINS"), __name__])
+    os.environ.update(CHOICE, HOGWASH_WORKER="1", PYTEST_PLUGINS=",".join(plugins))
+
+
+def pytest_xdist_node_collection_finished(ids: list[str]) -> None:
+    global is_listed
+    for name in [] if is_listed else ids:
+        say("test", name=name, step="list")
+    is_listed = True
+
+
+def why_skipped(report: Any) -> str:
+    return str(report.longrepr[-1] if isinstance(report.longrepr, tuple) else "")
+
+
+def pytest_collectreport(report: Any) -> None:
+    if report.skipped:
+        say("test", name=report.nodeid, step="skip", detail=why_skipped(report))
+    elif report.failed and goes_on:
+        say("test", name=report.nodeid, step="fail", detail="".join(report.longreprtext.splitlines()[-1:]))
+
+
 def pytest_collection_modifyitems(items: list[Any]) -> None:
     items[:] = [item for item in items if is_wanted(item.nodeid)]
 
@@ -102,6 +136,7 @@ def pytest_collection_finish(session: Any) -> None:
 
 def pytest_runtest_logstart(nodeid: str) -> None:
     begin(nodeid)
+    note(nodeid, "skip", "it was never called")
 
 
 def pytest_runtest_logreport(report: Any) -> None:
@@ -111,7 +146,9 @@ def pytest_runtest_logreport(report: Any) -> None:
         detail = f"{os.path.basename(crash.path)}:{crash.lineno}: {crash.message}" if crash else report.longreprtext
         note(report.nodeid, "fail", detail)
     elif report.skipped and not hasattr(report, "wasxfail"):
-        note(report.nodeid, "skip", str(report.longrepr[-1] if isinstance(report.longrepr, tuple) else ""))
+        note(report.nodeid, "skip", why_skipped(report))
+    elif report.when == "call":
+        note(report.nodeid, "pass", "")
 
 
 def pytest_runtest_logfinish(nodeid: str) -> None:
@@ -135,9 +172,13 @@ def watch_unittest() -> None:
     # Tests that run other tests have results of their own, which don't count.
     outermost: list[Any] = []
     running: list[str] = []
+    runners: list[Any] = []
+
+    def is_subtest(test: Any) -> bool:
+        return isinstance(test, unittest.case._SubTest)  # type: ignore[attr-defined]
 
     def name_of(test: Any) -> str:
-        name = str(getattr(test, "test_case", test).id())
+        name = str((test.test_case if is_subtest(test) else test).id())
         return name[len("__main__.") :] if name.startswith("__main__.") else name
 
     def hear(method: str, test: Any, arguments: tuple[Any, ...]) -> None:
@@ -147,7 +188,7 @@ def watch_unittest() -> None:
             return begin(name)
         if method == "stopTest":
             return end(running.pop()) if running else None
-        if method == "addSkip" and not hasattr(test, "test_case"):
+        if method == "addSkip" and not is_subtest(test):
             note(name, "skip", str(arguments[0]))
         elif method == "addUnexpectedSuccess":
             note(name, "fail", "it is expected to fail, and has passed")
@@ -167,25 +208,29 @@ def watch_unittest() -> None:
 
         setattr(unittest.TestResult, method, watched)
 
-    def flat(test: Any) -> Iterator[Any]:
-        if isinstance(test, unittest.TestSuite):
-            for part in test:
-                yield from flat(part)
-        elif not (ONLY or SKIPPED) or is_wanted(name_of(test)):
-            yield test
+    def choose(suite: Any) -> Iterator[str]:
+        """Removes the other tests in place, since a suite may have a setup of its own."""
+        if ONLY or SKIPPED:
+            suite._tests = [one for one in suite if not isinstance(one, unittest.TestCase) or is_wanted(name_of(one))]
+        for test in suite:
+            if isinstance(test, unittest.BaseTestSuite):
+                yield from choose(test)
+            elif isinstance(test, unittest.TestCase):
+                yield name_of(test)
 
     def run_chosen(runner: Any, test: Any) -> Any:
-        if running:
+        if running or runners:
             return run(runner, test)
         outermost.clear()
-        chosen = list(flat(test))
-        names = [name_of(one) for one in chosen if isinstance(one, unittest.TestCase)]
+        suite: Any = test if isinstance(test, unittest.BaseTestSuite) else unittest.TestSuite([test])
+        names = list(choose(suite))
         for name in names:
             say("test", name=name, step="list")
-        suite = unittest.TestSuite(chosen) if ONLY or SKIPPED else test
-        # A suite lets go of each test that has run.
-        del chosen
-        result = run(runner, suite)
+        runners.append(runner)
+        try:
+            result = run(runner, suite)
+        finally:
+            runners.clear()
         # A test never begins if the setup of its class or module is skipped.
         for name in [] if result.shouldStop else names:
             say("test", name=name, step="done")
@@ -201,6 +246,13 @@ def watch_unittest() -> None:
 for variable in ("PYTEST_PLUGINS", "PYTHONWARNINGS"):
     others = [part for part in os.environ.pop(variable, "").split(",") if part and "hogwash_tests" not in part]
     os.environ.update({variable: ",".join(others)} if others else {})
-signal.signal(signal.SIGPWR, report_threads)
-if not IS_PYTEST:
+# With any option for warnings, unittest wouldn't turn on those that Python hides.
+sys.warnoptions = [option for option in sys.warnoptions if "hogwash_tests" not in option]
+if not IS_WORKER:
+    signal.signal(signal.SIGPWR, report_threads)
+if IS_PYTEST:
+    optional = importlib.import_module("pytest").hookimpl(optionalhook=True)
+    optional(pytest_xdist_setupnodes)
+    optional(pytest_xdist_node_collection_finished)
+else:
     watch_unittest()

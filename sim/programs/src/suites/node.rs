@@ -4,10 +4,11 @@ use super::{HOOKS, Suite, exactly, take_flag};
 use std::collections::BTreeSet;
 
 const SEPARATOR: &str = " > ";
+const REPORTERS: [&str; 2] = ["--test-reporter", "--test-reporter-destination"];
 
 /// The flags for `suite`. It takes those from `words` that they replace.
 pub(super) fn flags(suite: &Suite, words: &mut Vec<String>) -> Vec<String> {
-    take_flag(words, &["--test-reporter", "--test-reporter-destination"]);
+    take_flag(words, &REPORTERS);
     if !suite.only.is_empty() {
         take_flag(words, &["--test-name-pattern"]);
         choose_files(suite, words);
@@ -17,8 +18,14 @@ pub(super) fn flags(suite: &Suite, words: &mut Vec<String>) -> Vec<String> {
     // Node matches each level of a name apart. The first level is the file.
     let levels = suite.only.iter().flat_map(|name| name.split(SEPARATOR).skip(1));
     let chosen = levels.map(|level| format!("--test-name-pattern={}", exactly(level)));
-    let skipped = (!suite.skipped.is_empty()).then(|| format!("--require={HOOKS}/skip.cjs"));
-    reporters.into_iter().flatten().chain(chosen).chain(skipped).collect()
+    reporters.into_iter().flatten().chain(chosen).chain([format!("--require={HOOKS}/preload.cjs")]).collect()
+}
+
+/// Takes the reporters from the `options` of `NODE_OPTIONS`, as from the command.
+pub(super) fn drop_reporters(options: &mut String) {
+    let mut words = Vec::from_iter(options.split(' ').map(str::to_owned));
+    take_flag(&mut words, &REPORTERS);
+    *options = words.join(" ");
 }
 
 /// Replaces the files in `words` by those of the chosen tests, since each file starts a process.

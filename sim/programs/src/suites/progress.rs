@@ -49,6 +49,8 @@ pub(super) struct Progress {
     has_failed: bool,
     has_verdict: bool,
     has_hung: bool,
+    /// Whether a test has ended its program.
+    has_fatal: bool,
     /// What the runner has listed, and hasn't ended yet.
     listed: BTreeSet<String>,
     /// Whether only lines with the marker are facts about tests.
@@ -70,11 +72,11 @@ fn record_waiters(all: impl IntoIterator<Item = Waiter>) {
 }
 
 impl Progress {
-    pub(super) fn new(suite: Suite) -> Self {
+    pub(super) fn new(suite: Suite, command: &[String]) -> Self {
         Self {
             is_marked: suite.runner != Runner::Facts,
             suite,
-            go: go::Reader::default(),
+            go: go::Reader::new(command),
             libtest: libtest::Reader::default(),
             running: Vec::new(),
             moved: (control::now(), Duration::ZERO),
@@ -83,6 +85,7 @@ impl Progress {
             has_failed: false,
             has_verdict: false,
             has_hung: false,
+            has_fatal: false,
             listed: BTreeSet::new(),
             waiters: None,
             has_waiters: false,
@@ -228,6 +231,7 @@ impl Progress {
         self.has_run |= step.has_run();
         self.has_failed |= step.is_failure();
         self.has_verdict |= step.is_failure();
+        self.has_fatal |= !name.is_empty() && matches!(step, Step::Crash | Step::Hang);
         let lines =
             detail.lines().take(LINES_MAX).map(|line| String::from_iter(line.chars().take(LINE_CHARS_MAX)));
         node::record(Fact::Test {
@@ -321,15 +325,22 @@ impl Progress {
             return End::Exited(0);
         }
         let end = if self.has_failed { End::Exited(0) } else { end };
-        if let Some(reason) = self.left_out().filter(|_| !self.has_verdict && end == End::Exited(0)) {
-            node::record(Fact::RunError { reason });
+        match self.left_out().filter(|_| !self.has_fatal && end == End::Exited(0)) {
+            // An error would hide the failure.
+            Some(detail) if self.has_verdict => {
+                node::record(Fact::Test { name: String::new(), step: "list".to_owned(), detail })
+            }
+            Some(reason) => node::record(Fact::RunError { reason }),
+            None => {}
         }
         end
     }
 
     /// Which tests the program has never got to, if there are any. Rust's runner only counts its tests.
     fn left_out(&self) -> Option<String> {
-        if self.libtest.left() > 0 {
+        if self.go.has_stopped() {
+            return Some("its runner has stopped at a failure".to_owned());
+        } else if self.libtest.left() > 0 {
             return Some(format!(
                 "its runner has counted {} more",
                 sim::text::counted(self.libtest.left(), "test")

@@ -1,6 +1,9 @@
 // A reporter for `node --test`, which tells hogwash of each test as a fact.
+import { existsSync, readFileSync } from "node:fs";
 import { basename, relative, resolve } from "node:path";
 
+// Where `preload.cjs` notes the tests that an exit has cut off.
+const UNFINISHED = "/tmp/.hogwash-unfinished";
 // By file, the names of the tests that it is in. Older releases don't name a test's parent.
 const within = new Map();
 // By a test's key, the full names of its calls that have begun. Without IDs, a loop makes many with one key.
@@ -36,15 +39,20 @@ function lastWords(file, error) {
 
 // The process of `file` has ended. If it has failed, the tests that still ran are to blame, or else the file is.
 function* endFile(file, error) {
-  const open = [...begun.values()].flat().filter((name) => name.startsWith(`${file} > `));
+  const isOwn = (name) => name.startsWith(`${file} > `);
+  const lines = existsSync(UNFINISHED) ? readFileSync(UNFINISHED, "utf8").split("\n").slice(0, -1) : [];
+  const cut = lines.map((line) => JSON.parse(line)).filter(({ name }) => isOwn(name));
+  for (const { name, step } of cut) yield fact(name, step);
+  const heard = [...begun.values()].flat().filter(isOwn);
+  const open = cut.length > 0 ? cut.filter(({ step }) => step === "begin").map(({ name }) => name) : heard;
   const innermost = open.filter((name) => !open.some((other) => other.startsWith(`${name} > `)));
-  for (const name of open) {
+  for (const name of new Set([...heard, ...open])) {
     yield innermost.includes(name) ? fact(name, "crash", lastWords(file, error)) : fact(name, "skip");
   }
   for (const name of [...(queued.get(file)?.values() ?? [])].flat()) yield fact(name, "list");
   if (open.length === 0 && error && error.failureType !== "subtestsFailed") {
     failed.set(file, error);
-  } else if (!error && !within.has(file) && !isFiltered) {
+  } else if (!error && !within.has(file) && cut.length === 0 && !isFiltered) {
     // A script without tests is one itself.
     yield fact(file, "pass");
   }

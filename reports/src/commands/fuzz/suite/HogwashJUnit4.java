@@ -1,11 +1,9 @@
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
-import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashSet;
-import java.util.List;
+import java.util.Map;
 import java.util.Set;
-import org.junit.experimental.categories.Category;
 import org.junit.runner.Description;
 import org.junit.runner.JUnitCore;
 import org.junit.runner.Request;
@@ -21,6 +19,7 @@ public final class HogwashJUnit4 extends RunListener {
     private final Set<Description> ended = Collections.synchronizedSet(new HashSet<>());
 
     public static void main(String[] classes) throws Exception {
+        HogwashTests.start();
         JUnitCore core = new JUnitCore();
         core.addListener(new HogwashJUnit4());
         HogwashTests.listeners(RunListener.class).forEach(core::addListener);
@@ -33,7 +32,7 @@ public final class HogwashJUnit4 extends RunListener {
         System.exit(0);
     }
 
-    private static void run(JUnitCore core, Runner runner) {
+    private static void run(JUnitCore core, Runner runner) throws ReflectiveOperationException {
         try {
             new Chosen().apply(runner);
             core.run(runner);
@@ -45,35 +44,44 @@ public final class HogwashJUnit4 extends RunListener {
     /** Surefire lists classes by their names alone. */
     private static boolean hasTests(Class<?> type) {
         boolean has = type.isAnnotationPresent(RunWith.class) || junit.framework.Test.class.isAssignableFrom(type);
-        for (Method method : type.getMethods()) {
-            has |= method.isAnnotationPresent(org.junit.Test.class) || method.getName().equals("suite");
+        for (Class<?> own = type; own != null; own = own.getSuperclass()) {
+            for (Method method : own.getDeclaredMethods()) {
+                has |= method.isAnnotationPresent(org.junit.Test.class) || method.getName().equals("suite") && Modifier.isStatic(method.getModifiers());
+            }
         }
         return has && !Modifier.isAbstract(type.getModifiers());
     }
 
     private static final class Chosen extends Filter {
-        /** Whether `test` has one of the categories in `groups`. */
-        private static boolean isIn(Description test, String groups) {
-            List<Category> all = new ArrayList<>();
-            all.add(test.getAnnotation(Category.class));
-            all.add(test.getTestClass() == null ? null : test.getTestClass().getAnnotation(Category.class));
-            for (Category category : all) {
-                for (Class<?> type : category == null ? new Class<?>[0] : category.value()) {
-                    for (String group : groups.split(",")) {
-                        if (type.getName().endsWith(group.trim())) return true;
-                    }
-                }
+        private final Object requested = HogwashTests.requested();
+        private final Filter groups;
+
+        Chosen() throws ReflectiveOperationException {
+            if (HogwashTests.setting("groups") == null && HogwashTests.setting("excludegroups") == null) {
+                groups = Filter.ALL;
+                return;
             }
-            return false;
+            Class<?> type = HogwashTests.ofSurefire("common.junit48.FilterFactory");
+            Object factory = type.getConstructor(ClassLoader.class).newInstance(type.getClassLoader());
+            groups = (Filter) type.getMethod("createGroupFilter", Map.class).invoke(factory, HogwashTests.settings());
+        }
+
+        /** Surefire has chosen the classes itself. */
+        private boolean isRequested(Description test) {
+            try {
+                Class<?> type = requested.getClass();
+                Method shouldRun = type.getMethod("shouldRun", String.class, String.class);
+                return !(Boolean) type.getMethod("hasMethodPatterns").invoke(requested)
+                        || (Boolean) shouldRun.invoke(requested, test.getClassName().replace('.', '/') + ".class", test.getMethodName());
+            } catch (ReflectiveOperationException unknown) {
+                throw new IllegalStateException(unknown);
+            }
         }
 
         @Override
         public boolean shouldRun(Description test) {
             if (test.getMethodName() == null) return test.isTest() || test.getChildren().stream().anyMatch(this::shouldRun);
-            String groups = HogwashTests.setting("groups");
-            String excluded = HogwashTests.setting("excludegroups");
-            boolean isInGroup = (groups == null || isIn(test, groups)) && (excluded == null || !isIn(test, excluded));
-            return isInGroup && HogwashTests.isWanted(test.getClassName(), test.getMethodName());
+            return groups.shouldRun(test) && isRequested(test) && HogwashTests.isWanted(test.getClassName(), test.getMethodName());
         }
 
         @Override
@@ -95,7 +103,8 @@ public final class HogwashJUnit4 extends RunListener {
 
     @Override
     public void testFailure(Failure failure) {
-        if (ended.add(failure.getDescription())) HogwashTests.fail(name(failure.getDescription()), failure.getException());
+        ended.add(failure.getDescription());
+        HogwashTests.fail(name(failure.getDescription()), failure.getException());
     }
 
     @Override

@@ -1,17 +1,17 @@
-import java.io.IOException;
-import java.io.StringReader;
+import java.lang.reflect.Constructor;
+import java.lang.reflect.Field;
+import java.lang.reflect.Proxy;
+import java.util.Arrays;
 import java.util.List;
-import java.util.Properties;
-import org.junit.platform.engine.ConfigurationParameters;
+import java.util.Map;
+import org.junit.platform.engine.Filter;
 import org.junit.platform.engine.FilterResult;
 import org.junit.platform.engine.TestExecutionResult;
 import org.junit.platform.engine.TestSource;
 import org.junit.platform.engine.discovery.DiscoverySelectors;
 import org.junit.platform.engine.support.descriptor.ClassSource;
 import org.junit.platform.engine.support.descriptor.MethodSource;
-import org.junit.platform.launcher.EngineFilter;
 import org.junit.platform.launcher.PostDiscoveryFilter;
-import org.junit.platform.launcher.TagFilter;
 import org.junit.platform.launcher.TestExecutionListener;
 import org.junit.platform.launcher.TestIdentifier;
 import org.junit.platform.launcher.TestPlan;
@@ -20,11 +20,10 @@ import org.junit.platform.launcher.core.LauncherFactory;
 
 /** Runs the classes in its arguments on the JUnit Platform. */
 public final class HogwashPlatform implements TestExecutionListener {
-    private static final String REVERSE = "org.apache.maven.surefire.junitplatform.ReverseOrdering";
-
     private TestPlan plan;
 
     public static void main(String[] classes) throws Exception {
+        HogwashTests.start();
         LauncherDiscoveryRequestBuilder request = LauncherDiscoveryRequestBuilder.request();
         for (String name : HogwashTests.ordered(classes)) request.selectors(DiscoverySelectors.selectClass(name));
         request.filters((PostDiscoveryFilter) test -> {
@@ -32,46 +31,43 @@ public final class HogwashPlatform implements TestExecutionListener {
             MethodSource method = source instanceof MethodSource ? (MethodSource) source : null;
             return FilterResult.includedIf(method == null || HogwashTests.isWanted(method.getClassName(), method.getMethodName()));
         });
-        String groups = HogwashTests.setting("groups");
-        String excluded = HogwashTests.setting("excludegroups");
-        if (groups != null) request.filters(TagFilter.includeTags(groups.split(",")));
-        if (excluded != null) request.filters(TagFilter.excludeTags(excluded.split(",")));
-        String engines = HogwashTests.setting("includejunit5engines");
-        String otherEngines = HogwashTests.setting("excludejunit5engines");
-        if (engines != null) request.filters(EngineFilter.includeEngines(engines.split(",")));
-        if (otherEngines != null) request.filters(EngineFilter.excludeEngines(otherEngines.split(",")));
-        configure(request);
+        Object provider = provider(classes);
+        request.filters((Filter<?>[]) field(provider, "filters"));
+        ((Map<?, ?>) field(provider, "configurationParameters")).forEach((key, value) -> request.configurationParameter((String) key, (String) value));
         List<TestExecutionListener> listeners = HogwashTests.listeners(TestExecutionListener.class);
         listeners.add(0, new HogwashPlatform());
         LauncherFactory.create().execute(request.build(), listeners.toArray(new TestExecutionListener[0]));
         System.exit(0);
     }
 
-    /** Gives JUnit the parameters that Surefire would. */
-    private static void configure(LauncherDiscoveryRequestBuilder request) throws IOException {
-        Properties all = new Properties();
-        for (String key : System.getProperties().stringPropertyNames()) {
-            if (key.startsWith("hogwash.junit.") || key.startsWith("hogwash.testng.")) {
-                all.setProperty(key.substring("hogwash.".length()), System.getProperty(key));
+    /** Surefire's own provider, which turns its settings into JUnit's filters and parameters. */
+    private static Object provider(String[] classes) throws ReflectiveOperationException {
+        Constructor<?> make = HogwashTests.ofSurefire("junitplatform.JUnitPlatformProvider").getConstructors()[0];
+        ClassLoader loader = HogwashPlatform.class.getClassLoader();
+        Map<String, String> settings = HogwashTests.settings();
+        return make.newInstance(Proxy.newProxyInstance(loader, make.getParameterTypes(), (self, method, arguments) -> {
+            switch (method.getName()) {
+                case "getProviderProperties": return settings;
+                case "getTestClassLoader": return loader;
+                case "getTestRequest": return testRequest(method.getReturnType().getConstructors()[0]);
+                case "getScanResult":
+                    return HogwashTests.ofSurefire("util.DefaultScanResult").getConstructor(List.class).newInstance(Arrays.asList(classes));
+                default: return method.getReturnType() == boolean.class ? false : null;
             }
-        }
-        all.load(new StringReader(System.getProperty("hogwash.configurationParameters", "")));
-        for (String key : all.stringPropertyNames()) request.configurationParameter(key, all.getProperty(key));
-        // Since 3.6, Surefire also orders the methods.
-        if (HogwashPlatform.class.getResource("/" + REVERSE.replace('.', '/') + ".class") == null) return;
-        String order = HogwashTests.setting("runOrder");
-        String api = "org.junit.jupiter.api.";
-        if (order.equals("random")) order(request, api + "MethodOrderer$Random", api + "ClassOrderer$Random");
-        if (order.equals("alphabetical")) order(request, api + "MethodOrderer$MethodName", api + "ClassOrderer$ClassName");
-        if (order.equals("reversealphabetical")) order(request, REVERSE + "$ReverseMethodOrder", REVERSE + "$ReverseClassOrder");
+        }));
     }
 
-    private static void order(LauncherDiscoveryRequestBuilder request, String ofMethods, String ofClasses) {
-        ConfigurationParameters known = request.build().getConfigurationParameters();
-        String methods = "junit.jupiter.testmethod.order.default";
-        String classes = "junit.jupiter.testclass.order.default";
-        request.configurationParameter(methods, known.get(methods).orElse(ofMethods));
-        request.configurationParameter(classes, known.get(classes).orElse(ofClasses));
+    /** Each version of Surefire has other arguments beside `-Dtest`, and none of those matters. */
+    private static Object testRequest(Constructor<?> make) throws ReflectiveOperationException {
+        Object requested = HogwashTests.requested();
+        return make.newInstance(
+                Arrays.stream(make.getParameterTypes()).map(type -> type.isInstance(requested) ? requested : type == int.class ? 0 : null).toArray());
+    }
+
+    private static Object field(Object owner, String name) throws ReflectiveOperationException {
+        Field field = owner.getClass().getDeclaredField(name);
+        field.setAccessible(true);
+        return field.get(owner);
     }
 
     private static String name(TestIdentifier test) {
@@ -108,6 +104,7 @@ public final class HogwashPlatform implements TestExecutionListener {
         Throwable error = result.getThrowable().orElse(new AssertionError());
         if (result.getStatus() == TestExecutionResult.Status.FAILED) {
             HogwashTests.fail(name(test), error);
+            reportBelow(test, "done");
         } else if (result.getStatus() == TestExecutionResult.Status.ABORTED) {
             HogwashTests.report(name(test), "skip", error.getMessage());
             reportBelow(test, "done");

@@ -4,6 +4,7 @@ import java.io.PrintStream;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Collections;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 
@@ -15,7 +16,11 @@ final class HogwashTests {
     private static final List<String> SKIPPED = names("HOGWASH_SKIP_TESTS");
     private static final List<String> SKIPPED_CALLS = Arrays.asList(System.getenv().getOrDefault("HOGWASH_SKIP_TESTS", "").split("\n"));
 
-    static {
+    /** Surefire sets a project's properties after the JVM's start, which is too late for some, such as the locale. */
+    static void start() {
+        for (String key : System.getProperties().stringPropertyNames()) {
+            if (key.startsWith("later.")) System.setProperty(key.substring("later.".length()), System.clearProperty(key));
+        }
         sun.misc.Signal.handle(new sun.misc.Signal("PWR"), signal -> reportThreads());
     }
 
@@ -28,35 +33,11 @@ final class HogwashTests {
         return names;
     }
 
-    private static boolean matches(String pattern, String text) {
-        return text.matches(("\\Q" + pattern.trim() + "\\E").replace("*", "\\E.*\\Q").replace("?", "\\E.\\Q"));
-    }
-
-    /** Whether Surefire's `-Dtest=Class#one+other` leaves the method in. Surefire has chosen the classes itself. */
-    private static boolean isRequested(String type, String method) {
-        boolean isNamed = false;
-        boolean isRestricted = false;
-        for (String entry : System.getProperty("hogwash.requestedTest", "").split(",")) {
-            String[] parts = entry.trim().replaceFirst("^!", "").split("#", 2);
-            String wanted = parts[0].replaceFirst("\\.(java|class)$", "").replaceFirst(".*[/.]", "");
-            if (!wanted.isEmpty() && !matches(wanted, type.replaceFirst(".*\\.", ""))) continue;
-            boolean isMeant = parts.length == 1;
-            for (String pattern : isMeant ? new String[0] : parts[1].split("\\+")) isMeant |= matches(pattern, method);
-            if (entry.trim().startsWith("!")) {
-                if (isMeant) return false;
-            } else {
-                isRestricted = true;
-                isNamed |= isMeant;
-            }
-        }
-        return isNamed || !isRestricted;
-    }
-
     static boolean isWanted(String type, String method) {
         String bare = method.split("[(\\[]")[0];
         String name = type + "#" + bare;
         boolean isChosen = ONLY.isEmpty() || ONLY.contains(name) || ONLY.contains(type);
-        if (!isChosen || !isRequested(type, bare) || SKIPPED_CALLS.contains(name)) return false;
+        if (!isChosen || SKIPPED_CALLS.contains(name)) return false;
         // JUnit 4 names each call of a method with parameters before it runs.
         if (!method.equals(bare)) return !SKIPPED_CALLS.contains(type + "#" + method);
         // The Platform can only leave out all calls, and hogwash must know that the others never ran.
@@ -67,6 +48,30 @@ final class HogwashTests {
     /** A setting of Surefire; `null` if it has none. */
     static String setting(String key) {
         return System.getProperty("hogwash." + key);
+    }
+
+    /** All settings of Surefire. */
+    static Map<String, String> settings() {
+        Map<String, String> all = new HashMap<>();
+        for (String key : System.getProperties().stringPropertyNames()) {
+            if (key.startsWith("hogwash.")) all.put(key.substring("hogwash.".length()), System.getProperty(key));
+        }
+        return all;
+    }
+
+    /** A class of Surefire. Version 3 has moved many into the package `api`. */
+    static Class<?> ofSurefire(String name) throws ClassNotFoundException {
+        try {
+            return Class.forName("org.apache.maven.surefire.api." + name);
+        } catch (ClassNotFoundException elsewhere) {
+            return Class.forName("org.apache.maven.surefire." + name);
+        }
+    }
+
+    /** Surefire's own reading of `-Dtest`. */
+    static Object requested() throws ReflectiveOperationException {
+        String patterns = System.getProperty("hogwash.requestedTest", "");
+        return ofSurefire("testset.TestListResolver").getConstructor(String.class).newInstance(patterns);
     }
 
     /** The classes in Surefire's order. They come sorted, which is as good as any order that a file system or the clock gives. */

@@ -89,6 +89,15 @@ impl Capture {
 
     /// Runs the tool's command `words` with these further `variables`, and returns the calls of the script.
     pub(super) fn calls(&self, words: &[String], variables: &[(&str, &Path)]) -> Result<Vec<Call>> {
+        Ok(self.calls_and_output(words, variables)?.0)
+    }
+
+    /// The same, with the tool's standard output.
+    pub(super) fn calls_and_output(
+        &self,
+        words: &[String],
+        variables: &[(&str, &Path)],
+    ) -> Result<(Vec<Call>, String)> {
         let output = Command::new(&words[0])
             .args(&words[1..])
             .envs(variables.iter().copied())
@@ -102,6 +111,6 @@ impl Capture {
         let mut calls = Vec::from_iter(self.entries()?.into_iter().filter_map(Call::read));
         // Within a folder, in the tool's own order: Cargo's file names have hashes that differ between machines.
         calls.sort_by(|one, other| (&one.folder, &one.kept).cmp(&(&other.folder, &other.kept)));
-        Ok(calls)
+        Ok((calls, String::from_utf8_lossy(&output.stdout).into_owned()))
     }
 }

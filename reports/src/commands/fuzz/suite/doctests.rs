@@ -74,6 +74,9 @@ fn unit(folder: &Path, calls: &mut Vec<Call>, built: &Path) -> Result<Option<Uni
     let output = String::from_utf8_lossy(&std::fs::read(folder.join("output"))?).into_owned();
     let (tests, label) =
         (reported(&output), format!("{}-doc", std::fs::read_to_string(folder.join("crate"))?));
+    let count =
+        output.lines().find_map(|line| line.strip_prefix("running ")?.split(' ').next()?.parse().ok());
+    ensure!(count.unwrap_or(0) == tests.len(), "rustdoc has counted other tests than it has named");
     let (mut script, mut files) = (include_str!("doctests.sh").to_owned(), BTreeMap::new());
     let mut first = None;
     for (number, test) in tests.iter().enumerate() {

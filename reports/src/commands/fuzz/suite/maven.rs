@@ -5,24 +5,22 @@ use super::unit::Unit;
 use anyhow::{Context, Result, bail, ensure};
 use scenarios::store::fingerprint;
 use sim::suite::Runner;
+use sim::text::quoted;
 use std::collections::BTreeMap;
 use std::fs::{File, TryLockError};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
 
-/// Keeps Surefire's files, and says goodbye as a fork does in versions 2 and 3.
-const KEEP: &str = r#"for word; do
-  case "$word" in */surefire*) if [ -d "$word" ]; then cp "$word"/surefire*tmp "$own"; elif [ -f "$word" ]; then cp "$word" "$own"; fi ;; esac
+/// Keeps Surefire's files, and says goodbye as a fork does in versions 2 and 3. Surefire also asks this JVM for the names of modules.
+const KEEP: &str = r#"case "$*" in *surefire*tmp*) ;; *) rm -r "$own"; exec JAVA "$@" ;; esac
+for word; do
+  case "$word" in */surefire*) if [ -d "$word" ]; then cp "$word"/surefire*tmp "$own"; elif [ -f "${word#@}" ]; then cp "${word#@}" "$own"; fi ;; esac
 done
 printf 'Z,0,BYE!\n:maven-surefire-event:\003:bye:\n'"#;
 /// With these, Surefire forks one JVM at a time, and doesn't mind that this runs no test.
-const FLAGS: [&str; 4] = [
-    "-DforkCount=1",
-    "-DfailIfNoTests=false",
-    "-Dsurefire.failIfNoSpecifiedTests=false",
-    "-Dsurefire.useModulePath=false",
-];
+const FLAGS: [&str; 3] =
+    ["-DforkCount=1", "-DfailIfNoTests=false", "-Dsurefire.failIfNoSpecifiedTests=false"];
 /// The classes that each launcher has, and the launchers by a jar of their framework.
 const COMMON: &str = include_str!("HogwashTests.java");
 const LAUNCHERS: [(&str, &str, &str); 2] = [
@@ -34,13 +32,14 @@ const ONLY_JUNIT: &str = "hogwash runs Maven's tests only with JUnit 4, or with 
 const PROVIDERS: [(&str, usize); 3] =
     [(".JUnitPlatformProvider", 0), (".JUnit4Provider", 1), (".JUnitCoreProvider", 1)];
 /// How the properties of Surefire begin that decide which tests run, and how. Launchers get them after `hogwash.`.
-const SETTINGS: [&str; 10] = [
+const SETTINGS: [&str; 11] = [
     "configurationParameters",
+    "dataproviderthreadcount",
     "excludegroups",
     "excludejunit5engines",
     "groups",
     "includejunit5engines",
-    "junit.vintage.execution.",
+    "junit.",
     "listener",
     "requestedTest",
     "runOrder",
@@ -90,18 +89,11 @@ fn check(own: &BTreeMap<String, String>) -> Result<usize> {
         *index == 0 || ["", "none"].contains(&get("parallel")),
         "hogwash can't follow `parallel` for JUnit 4 before Surefire 3.6: upgrade that, or remove the setting"
     );
-    let (requested, lists) =
-        (get("requestedTest"), [get("junit.includes.scan.list"), get("junit.excludes.scan.list")]);
-    let names_methods = match requested {
-        "" => lists.iter().any(|list| list.contains('#')),
-        _ => requested.contains("%regex[") && requested.contains('#'),
-    };
-    ensure!(!names_methods, "hogwash can choose methods only by `-Dtest=Class#method`, without `%regex`");
     Ok(*index)
 }
 
 /// Compiles the launcher `index` for `classes`, unless that was done before. Returns its folder and its name.
-fn launcher(index: usize, classes: &[String], built: &Path) -> Result<(PathBuf, &'static str)> {
+fn launcher(index: usize, classes: &[&str], built: &Path) -> Result<(PathBuf, &'static str)> {
     let (start, name, source) = LAUNCHERS[index];
     let jar = classes.iter().find(|path| path.contains(start)).context(ONLY_JUNIT)?;
     let folder = built.join(fingerprint(
@@ -133,6 +125,12 @@ fn launcher(index: usize, classes: &[String], built: &Path) -> Result<(PathBuf, 
     Ok((folder, name))
 }
 
+/// The flags for modules in Surefire's file of arguments, which has one on each line, and ends with the main class.
+fn module_flags(file: &str) -> Vec<String> {
+    let words = Vec::from_iter(file.lines().map(|line| line.replace('"', "")));
+    words.as_chunks::<2>().0.iter().filter(|[flag, _]| flag != "--class-path").flatten().cloned().collect()
+}
+
 /// `None` if the fork has no tests.
 fn unit(call: &Call, built: &Path) -> Result<Option<Unit>> {
     let file = |word: &String| std::fs::read_to_string(call.kept.join(word.rsplit('/').next()?)).ok();
@@ -151,24 +149,19 @@ fn unit(call: &Call, built: &Path) -> Result<Option<Unit>> {
     if tests.is_empty() {
         return Ok(None);
     }
-    // Surefire's own jar has the classes for some of its orders.
-    let has_order = own.get("runOrder").is_some_and(|order| order != "filesystem");
-    let is_needed = |path: &String| {
-        !path.contains("/surefire/") || has_order && path.contains("/surefire-junit-platform/")
-    };
-    let of_junit = list("surefireClassPathUrl").into_iter().filter(is_needed);
-    let mut classes = Vec::from_iter(list("classPathUrl").into_iter().chain(of_junit));
-    let (folder, name) = launcher(index, &classes, built)?;
+    let mut classes = [list("classPathUrl"), list("surefireClassPathUrl")].concat();
+    let is_of_modules = |word: &&String| word.starts_with('@') && word.contains("/surefireargs");
+    let of_modules = module_flags(&call.words.iter().find(is_of_modules).and_then(file).unwrap_or_default());
+    let modules = of_modules.iter().skip_while(|flag| *flag != "--module-path").skip(1).take(1);
+    let jars = classes.iter().chain(modules).flat_map(|paths| paths.split(':'));
+    let (folder, name) = launcher(index, &Vec::from_iter(jars), built)?;
     classes.push(folder.display().to_string());
     // The optimising compiler would cost each seed more than it saves. The project's own flags follow, and win.
     let mut words = vec![of_jdk("java").display().to_string(), "-XX:TieredStopAtLevel=1".to_owned()];
     words.extend((own.get("enableAssertions").is_none_or(|flag| flag == "true")).then(|| "-ea".to_owned()));
-    let is_booter = |word: &&String| {
-        *word == "-jar"
-            || word.starts_with('@') && word.contains("/surefireargs")
-            || word.ends_with(".ForkedBooter")
-    };
-    words.extend(call.words.iter().take_while(|word| !is_booter(word)).cloned());
+    let is_booter =
+        |word: &&String| *word == "-jar" || is_of_modules(word) || word.ends_with(".ForkedBooter");
+    words.extend(call.words.iter().take_while(|word| !is_booter(word)).cloned().chain(of_modules));
     let is_ours =
         |name: &str| name == "jvm" || FLAGS.iter().any(|flag| flag[2..].split('=').next() == Some(name));
     let is_kept = |name: &str| !is_ours(name) && !name.starts_with("env.") && !name.starts_with("sun.java.");
@@ -177,7 +170,7 @@ fn unit(call: &Call, built: &Path) -> Result<Option<Unit>> {
             .iter()
             .flatten()
             .filter(|(name, _)| is_kept(name))
-            .map(|(name, value)| format!("-D{name}={value}")),
+            .map(|(name, value)| format!("-Dlater.{name}={value}")),
     );
     let is_set =
         |key: &str, value: &str| !value.is_empty() && SETTINGS.iter().any(|start| key.starts_with(start));
@@ -209,15 +202,24 @@ fn lock_project() -> Result<()> {
 /// The JVMs of the Maven command `command`.
 pub(super) fn units(command: &[String], built: &Path) -> Result<Vec<Unit>> {
     lock_project()?;
-    let capture = Capture::new("java", KEEP)?;
+    let capture = Capture::new("java", &KEEP.replace("JAVA", &quoted(&of_jdk("java").to_string_lossy())))?;
+    // Surefire uses modules only if this file of a JDK says that it has them.
+    capture.add("../release", "JAVA_VERSION=\"9\"\n")?;
     let ours = ["--batch-mode".to_owned(), format!("-Djvm={}", capture.script)]
         .into_iter()
         .chain(FLAGS.map(str::to_owned));
-    let calls = capture.calls(&Vec::from_iter(command.iter().cloned().chain(ours)), &[])?;
+    let words = command.iter().filter(|word| !matches!(word.as_str(), "-q" | "--quiet")).cloned();
+    let (calls, output) = capture.calls_and_output(&Vec::from_iter(words.chain(ours)), &[])?;
+    ensure!(
+        output.split("Tests run: ").skip(1).all(|rest| rest.starts_with('0')),
+        "Surefire has run tests on the host: a POM fixes its `forkCount` at 0, or its `jvm`. Make that a property of the POM"
+    );
     let mut units: Vec<Unit> =
         calls.iter().filter_map(|call| unit(call, built).transpose()).collect::<Result<_>>()?;
-    units.sort_by(|one, other| (&one.label, &one.words).cmp(&(&other.label, &other.words)));
-    units.dedup_by(|one, other| (&one.label, &one.words) == (&other.label, &other.words));
+    // Several forks may share the classes of one execution. Two executions may differ only in their variables.
+    let key = |unit: &Unit| (unit.label.clone(), unit.words.clone(), unit.variables.clone());
+    units.sort_by_cached_key(key);
+    units.dedup_by_key(|unit| key(unit));
     Ok(units)
 }
 

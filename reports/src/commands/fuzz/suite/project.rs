@@ -2,6 +2,7 @@
 //!
 //! A scenario has no path of this checkout. It has the values of a few variables, and of the others only the names.
 
+use crate::cli::FuzzArgs;
 use anyhow::{Context, Result, bail};
 use sim::fault::stalls::Frame;
 use sim::history::Fact;
@@ -220,6 +221,19 @@ impl Private {
             None => word.into_owned(),
         }
     }
+}
+
+/// When the clocks of tests start. Certificates and deadlines need today's date, and a seed keeps its history all day.
+pub(super) static START_DATE: LazyLock<String> =
+    LazyLock::new(|| jiff::Timestamp::now().strftime("%Y-%m-%dT12:00:00").to_string());
+
+/// The settings of a command that repeats a run of `arguments`, also on another day.
+pub(in crate::commands::fuzz) fn dated(arguments: &FuzzArgs) -> Vec<(String, String)> {
+    let mut all = arguments.overrides();
+    if !arguments.program.is_empty() && !all.iter().any(|(name, _)| name.ends_with("start-date")) {
+        all.push(("start-date".to_owned(), START_DATE.clone()));
+    }
+    all
 }
 
 /// The caller's line of `/etc/passwd`, unless that is root.

@@ -107,8 +107,7 @@ impl<'a> Results<'a> {
                 .extend(names.into_iter().map(|name| format!("{flag} {}", quoted(&self.id(row.unit, name)))));
         }
         words.extend(
-            arguments
-                .overrides()
+            project::dated(arguments)
                 .iter()
                 .map(|(name, value)| format!("--set {}", quoted(&format!("{name}={value}")))),
         );

@@ -290,6 +290,7 @@ impl Unit {
             "# Written by `hogwash fuzz -- COMMAND`. The program hangs if no test begins or ends for as long as `drain`.".to_owned(),
             format!("name = \"test/{name}\"\nduration = \"{DURATION}\"\ndrain = \"10min\"\nworkload.clients = 0\nworkload.portable = true"),
         ];
+        lines.push(format!("workload.start-date = \"{}\"", *project::START_DATE));
         lines.extend(project::account().map(|line| format!("workload.host-user = {}", json!(line))));
         lines.extend(self.path.iter().map(|path| format!("workload.host-path = {}", json!(path))));
         lines.extend(secrets.into_iter().map(declared));
