@@ -36,7 +36,7 @@ const BUGS: [&str; 4] = ["none", "wrong", "exit", "setting"];
 /// The files of `template`, each of which begins with `=== NAME`. A line after `word| ` needs that word among `words`, and one
 /// after `!word| ` needs its absence.
 fn files(template: &str, words: &[&str]) -> Vec<(String, String)> {
-    let line = |line: &str| match line.split_once("| ") {
+    let line = |line: &str| match line.split_once("| ").filter(|(word, _)| !word.contains(' ')) {
         Some((word, text)) => (words.contains(&word.trim_start_matches('!')) != word.starts_with('!'))
             .then(|| format!("{text}\n")),
         None => Some(format!("{line}\n")),

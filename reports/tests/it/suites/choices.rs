@@ -121,7 +121,8 @@ test('price', () => { throw 1 });";
     let line = "node -e 'process.exit(+(parseInt(process.versions.node) < 26))'";
     let Some(project) = Project::with(&[("cli.test.js", test)], line) else { return };
     let words = ["FAILED cli.test.js > help", "exited with code 0", "FAILED cli.test.js > price"];
-    project.expect("NODE_OPTIONS=--test-reporter=dot hogwash fuzz --seeds 1 -- node --test", 1, &words);
+    let shell = "AUTO_PIN=0 NODE_OPTIONS=--test-reporter=dot";
+    project.expect(&format!("{shell} hogwash fuzz --seeds 1 -- node --test"), 1, &words);
 }
 
 #[test]
@@ -156,7 +157,7 @@ class TillTest {
     let Some(project) = Project::with(&files, "mvn --batch-mode test-compile") else { return };
     let fuzz = "hogwash fuzz --seeds 1 -- mvn -q test '-Dtest=*Test,!legacy/TillTest'";
     project.expect(fuzz, 1, &[":shop.TillTest#saves", "5 passed, 1 failed"]);
-    project.write("pom.xml", &POM.replace("<configuration>", "<configuration><forkCount>0</forkCount>"));
+    project.write("pom.xml", &POM.replace("<argLine>-Dshop.size=3</argLine>", "<forkCount>0</forkCount>"));
     project.write("src/test/java/shop/TillTest.java", &test.replace("assert", "assert true ||"));
     project.expect(fuzz, 2, &["Surefire has run tests on the host"]);
 }

@@ -166,8 +166,7 @@ fn maven_gives_junit_the_parameters_and_the_order_of_surefire() {
     let test = "import org.junit.jupiter.api.*;
 class CartTest {
     int items;
-    @BeforeAll void fill() { items = 1; }
-    @Test void first() { assert items == 2; }
+    @Test void first() { assert items == 1; }
     @Test void second() { items++; assert System.getenv(\"SHOP_MODE\") == null; }
 }";
     let settings = "<configuration><runOrder>reversealphabetical</runOrder>

@@ -93,8 +93,10 @@ impl Project {
         let is_in = |list: &str, name: &str| list.split_whitespace().any(|known| known == name);
         let (of_machine, all): (BTreeMap<_, _>, BTreeMap<_, _>) =
             shell_variables()?.into_iter().partition(|(name, _)| is_in(OF_MACHINE, name));
+        // Stored by its name, such a switch would be hidden as a password in all that tests print.
+        let is_switch = |name: &str, value: &str| value.len() == 1 && !is_harmless(name, "0");
         let (mut variables, mut others): (BTreeMap<_, _>, BTreeMap<_, _>) =
-            all.into_iter().partition(|(name, _)| is_in(OF_RUNTIMES, name));
+            all.into_iter().partition(|(name, value)| is_in(OF_RUNTIMES, name) || is_switch(name, value));
         let is_script = |path: &PathBuf| {
             path.metadata().is_ok_and(|file| file.is_file() && file.len() <= SOURCE_BYTES_MAX)
         };
