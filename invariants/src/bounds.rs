@@ -3,7 +3,7 @@
 use sim::duration_text;
 use sim::fault::{Inject, Outage};
 use sim::history::{Event, Fact, NodeIndex};
-use sim::plan::Plan;
+use sim::plan::{NodePlan, Plan};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -155,7 +155,10 @@ pub(crate) struct Damage {
     /// By node, a bit per kind of data that it holds.
     keeps: Vec<u8>,
     disks_lost: BTreeSet<NodeIndex>,
-    faults: BTreeSet<usize>,
+    /// The faults that have begun, with the nodes that they hit.
+    faults: BTreeMap<usize, Vec<NodeIndex>>,
+    /// The nodes that have acquired a lock.
+    holders: BTreeSet<NodeIndex>,
 }
 
 impl Damage {
@@ -166,7 +169,8 @@ impl Damage {
             seats: BTreeMap::new(),
             keeps: vec![0; plan.nodes.len()],
             disks_lost: BTreeSet::new(),
-            faults: BTreeSet::new(),
+            faults: BTreeMap::new(),
+            holders: BTreeSet::new(),
         }
     }
 
@@ -183,7 +187,10 @@ impl Damage {
                     self.seats.entry(role).or_default().change(*since, replicas);
                 }
             }
-            Fact::FaultStart { fault, .. } => drop(self.faults.insert(*fault as usize)),
+            Fact::FaultStart { fault, nodes } => {
+                self.faults.entry(*fault as usize).or_default().extend(nodes)
+            }
+            Fact::Acquire { .. } => drop(self.holders.insert(event.node)),
             // Brokers and databases don't say what they hold, so any server may have the data.
             Fact::Publish { .. } => self.suspect_servers(Keepers::Queue),
             Fact::Transact { .. } | Fact::Propose { .. } => self.suspect_servers(Keepers::Store),
@@ -208,10 +215,25 @@ impl Damage {
             Bound::MinorityOfDisks(keepers) => self.disks_past(keepers, |lost, of| 2 * lost >= of),
             Bound::Disks { of, most } => self.disks_past(of, |lost, _| lost > most),
             Bound::ClockDrift { parts_per_million_max } => self.drift_past(parts_per_million_max.into()),
+            Bound::Pause { .. } if self.spares_holders() => None,
             Bound::Pause { ns_max } => self.longer_than(ns_max, "paused", Outage::Pause),
             Bound::Cut { ns_max } => self.longer_than(ns_max, "had bad links", Outage::Links),
             Bound::Down { ns_max } => self.longer_than(ns_max, "went down", Outage::Down),
         }
+    }
+
+    /// Whether programs or built-in clients hold locks, and none of them was paused. A server that sleeps excuses no second holder.
+    fn spares_holders(&self) -> bool {
+        let is_client =
+            |node: &NodeIndex| self.plan.nodes.get(node.0 as usize).is_some_and(NodePlan::is_client);
+        let has_programs = sim::stack::program_roles(&self.plan.settings).next().is_some();
+        let is_pause = |index: usize| {
+            self.plan.faults.get(index).is_some_and(|it| it.inject.kind().outage == Outage::Pause)
+        };
+        let mut paused =
+            self.faults.iter().filter(|(index, _)| is_pause(**index)).flat_map(|(_, nodes)| nodes);
+        self.holders.iter().any(|node| has_programs || is_client(node))
+            && !paused.any(|node| self.holders.contains(node))
     }
 
     fn longer_than(&self, ns_max: u64, what: &str, outage: Outage) -> Option<String> {
@@ -272,7 +294,7 @@ impl Damage {
 
     /// The faults that happened: nodes, duration, kind.
     fn injected(&self) -> impl Iterator<Item = (String, u64, &Inject)> {
-        let began = self.faults.iter().filter_map(|fault| self.plan.faults.get(*fault));
+        let began = self.faults.keys().filter_map(|fault| self.plan.faults.get(*fault));
         began.map(|fault| {
             let window_ns = fault.end_ns.saturating_sub(fault.start_ns);
             let length_ns = fault.after.as_ref().map_or(window_ns, |after| after.length_ns.min(window_ns));

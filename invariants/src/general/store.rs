@@ -220,9 +220,11 @@ impl Store {
             self.seen += 1;
             self.answered_ns = event.at_ns;
             self.found_again(event.at_ns, key, values, self.keys.get(key).and_then(Key::last_id));
-            let state = self.keys.entry(key.to_owned()).or_default();
+            let mut state = self.keys.remove(key).unwrap_or_default();
+            self.judge_failed(event, (key, &state), values);
             state.read_ns = Some(event.at_ns);
             state.holds.insert(event.node, (values.iter().copied().collect(), event.clone()));
+            self.keys.insert(key.to_owned(), state);
         }
     }
 

@@ -6,6 +6,7 @@ use crate::names::Names;
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
 use counting::{Client, Counting};
+use sim::description::Workload;
 use sim::history::{Digest, Event, Fact, Id};
 use sim::plan::Plan;
 use std::collections::BTreeMap;
@@ -27,6 +28,8 @@ struct Updates {
     names: Names,
     /// A service that runs in the simulation says with `over` what its siblings replace, and `store` judges that.
     programs: bool,
+    /// Whether the last sum may lag. An adapter's final reads come at the end of the drain.
+    may_lag: bool,
     open: BTreeMap<Id, Operation>,
     counters: BTreeMap<String, Counter>,
     versions: BTreeMap<Version, Uses>,
@@ -44,9 +47,22 @@ struct Updates {
 }
 
 enum Operation {
-    Add { key: String, amount: i64 },
-    Change { to: Version, from: Option<Version>, event: Event },
-    Read { key: String, begun_ns: u64, confirmed: Sums },
+    Add {
+        key: String,
+        amount: i64,
+    },
+    Change {
+        to: Version,
+        from: Option<Version>,
+        event: Event,
+    },
+    /// With the confirmed additions of all clients, and those that it must find in any case.
+    Read {
+        key: String,
+        begun_ns: u64,
+        confirmed: Sums,
+        own: Sums,
+    },
 }
 
 /// The sums of positive and of negative amounts.
@@ -59,13 +75,20 @@ impl Sums {
     }
 }
 
+/// A read, its answer and sum, and the least and the most that this could be.
+type Answer = (Id, Event, i64, i128, i128);
+
 #[derive(Default)]
 struct Counter {
     /// Additions that may have had an effect, and those that have.
     possible: Sums,
     confirmed: Sums,
-    /// The last answer, with the least and the most that it could be. An earlier one may have been stale.
-    last: Option<(Id, Event, i64, i128, i128)>,
+    /// By client, its confirmed ones.
+    sessions: BTreeMap<u32, Sums>,
+    /// The first answer that not even a lag explains.
+    wrong: Option<Answer>,
+    /// The last answer, which must not be stale.
+    last: Option<Answer>,
 }
 
 #[derive(Default)]
@@ -82,6 +105,7 @@ impl Updates {
         Self {
             names: Names::of(plan),
             programs: sim::stack::program_roles(&plan.settings).next().is_some(),
+            may_lag: *Workload::of(&plan.settings) == Workload::ADAPTER,
             open: BTreeMap::new(),
             counters: BTreeMap::new(),
             versions: BTreeMap::new(),
@@ -119,7 +143,12 @@ impl Updates {
         match self.open.remove(&id) {
             Some(Operation::Add { key, amount }) => {
                 let counter = self.counters.entry(key).or_default();
-                if is_written { counter.confirmed.add(amount, 1) } else { counter.possible.add(amount, -1) }
+                if is_written {
+                    counter.confirmed.add(amount, 1);
+                    counter.sessions.entry(id.client()).or_default().add(amount, 1);
+                } else {
+                    counter.possible.add(amount, -1);
+                }
             }
             Some(Operation::Change { from: Some(from), event, .. }) if is_written => {
                 let uses = self.versions.entry(from).or_default();
@@ -134,10 +163,13 @@ impl Updates {
     }
 
     fn answer(&mut self, event: &Event, id: Id) {
-        let Some(Operation::Read { key, begun_ns, confirmed }) = self.open.remove(&id) else { return };
+        let Some(Operation::Read { key, begun_ns, confirmed, own }) = self.open.remove(&id) else { return };
         if let (Fact::Sum { amount, .. }, Some(counter)) = (&event.fact, self.counters.get_mut(&key)) {
-            let (least, most) = (confirmed.0 + counter.possible.1, counter.possible.0 + confirmed.1);
-            counter.last = Some((id, event.clone(), *amount, least, most));
+            let [current, stale] = [confirmed, own].map(|sure| {
+                (id, event.clone(), *amount, sure.0 + counter.possible.1, counter.possible.0 + sure.1)
+            });
+            counter.wrong = counter.wrong.take().or(Some(stale).filter(|stale| !fits(stale)));
+            counter.last = Some(current);
         }
         if let (Fact::Found { values, .. }, false) = (&event.fact, self.texts.is_empty()) {
             let place = ((event.node, id.client()), key.clone());
@@ -151,7 +183,9 @@ impl Updates {
 
     fn judge(&mut self, at_ns: u64) {
         for (key, counter) in &self.counters {
-            let Some((id, event, amount, least, most)) = &counter.last else { continue };
+            let last = counter.last.as_ref().filter(|_| !self.may_lag);
+            let worst = last.filter(|last| !fits(last)).or(counter.wrong.as_ref());
+            let Some((id, event, amount, least, most)) = worst.or(last) else { continue };
             self.judged += 1;
             let (shape, why) = match i128::from(*amount) {
                 amount if amount < *least => ("a counter is too low", format!("at least {least}")),
@@ -187,6 +221,10 @@ impl Updates {
     }
 }
 
+fn fits((_, _, amount, least, most): &Answer) -> bool {
+    (*least..=*most).contains(&i128::from(*amount))
+}
+
 /// The one value that a write says it replaces.
 fn named(over: &[Digest]) -> Option<Digest> {
     if let [one] = over { Some(*one).filter(|one| *one != Digest::ANY) } else { None }
@@ -218,15 +256,19 @@ impl Invariant for Updates {
             Fact::Value { value, text } => drop(self.texts.insert(*value, text.clone())),
             Fact::Written { id } => self.end(event.at_ns, *id, true),
             Fact::NotWritten { id } => self.end(event.at_ns, *id, false),
-            Fact::Read { id, key, .. } => {
-                let confirmed = self.counters.get(key).map(|counter| counter.confirmed).unwrap_or_default();
-                self.open.insert(*id, Operation::Read { key: key.clone(), begun_ns: event.at_ns, confirmed });
+            Fact::Read { id, key, session } => {
+                let counter = self.counters.get(key);
+                let confirmed = counter.map(|counter| counter.confirmed).unwrap_or_default();
+                let own = counter.filter(|_| *session).and_then(|counter| counter.sessions.get(&id.client()));
+                let (key, own) = (key.clone(), own.copied().unwrap_or_default());
+                self.open.insert(*id, Operation::Read { key, begun_ns: event.at_ns, confirmed, own });
             }
             Fact::Found { id, values } => {
                 self.has_siblings |= values.len() > 1;
                 self.answer(event, *id);
             }
             Fact::Sum { id, .. } => self.answer(event, *id),
+            Fact::Drained {} => self.may_lag = false,
             Fact::End { .. } => self.judge(event.at_ns),
             _ => {}
         }

@@ -1,16 +1,20 @@
 //! `linearizable`: reads and writes of clients fit one order in real time.
 
+mod growth;
+
 use crate::linearizability::models::{Register, RegisterCall, RegisterReturn};
 use crate::linearizability::{Checker, History, Interval, Verdict, Violation};
 use crate::names::Names;
 use crate::table::Table;
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
+use growth::{Growth, Part};
+use sim::description::Workload;
 use sim::history::{Digest, Event, Fact, Id};
 use sim::plan::Plan;
 use std::collections::BTreeMap;
 
-/// Each key is a register. Checked only if a scenario names it, since stores with asynchronous replicas don't
+/// Each key is a register, or only grows. Checked only if a scenario names it, since stores with asynchronous replicas don't
 /// promise it.
 pub const LAW: Law = Law {
     name: "linearizable",
@@ -31,6 +35,9 @@ struct Linearizable {
     keys: BTreeMap<String, Vec<Operation>>,
     /// Operations in progress: key and index.
     open: Table<Id, (String, usize)>,
+    growth: Growth,
+    /// An adapter's writes that replace nothing are insertions into a set. Elsewhere they are a key's first ones.
+    has_sets: bool,
     violations: Violations,
     answered: u64,
     undecided: Vec<String>,
@@ -51,6 +58,8 @@ impl Linearizable {
             names: Names::of(plan),
             keys: BTreeMap::new(),
             open: Table::default(),
+            growth: Growth::default(),
+            has_sets: *Workload::of(&plan.settings) == Workload::ADAPTER,
             violations: Violations::default(),
             answered: 0,
             undecided: Vec::new(),
@@ -135,7 +144,18 @@ fn id_of(event: &Event) -> Option<Id> {
 
 impl Invariant for Linearizable {
     fn observe(&mut self, event: &Event) {
+        if let Some((id, key, events)) = self.growth.observe(event) {
+            let message =
+                format!("read {id} of `{key}` lacks a write that was confirmed or read before it began");
+            let lines = events.iter().map(|event| self.names.line(event)).collect();
+            self.violations.add_all(event.at_ns, "not linearizable", Some(id), message, lines);
+        }
         match &event.fact {
+            Fact::Write { id, key, value, over } if self.has_sets && over.is_empty() => {
+                self.growth.write(*id, key, Part::Value(*value));
+                self.keys.remove(key);
+            }
+            Fact::Read { key, .. } if self.growth.has(key) => {}
             Fact::Write { id, key, value, .. } | Fact::CompareAndSet { id, key, value, .. } => {
                 self.call(event, *id, key, Call::Write(Some(*value)))
             }
@@ -164,6 +184,10 @@ impl Invariant for Linearizable {
     fn finish(self: Box<Self>) -> Outcome {
         let keys = self.undecided.join(", ");
         let unknown = (!keys.is_empty()).then(|| format!("the search for {keys} would take too long"));
-        Outcome { violations: self.violations.into_vec(), exercised: self.answered, unknown }
+        Outcome {
+            violations: self.violations.into_vec(),
+            exercised: self.answered + self.growth.answered,
+            unknown,
+        }
     }
 }

@@ -256,6 +256,80 @@ fn a_lock_lasts_as_long_as_it_was_asked_to_and_only_its_owner_frees_it() {
     }
 }
 
+/// A run of 6 s without faults, after these `edits` of the compose file.
+fn calmly(offers: &str, bug: &str, edits: &[(&str, &str)]) -> (i32, String) {
+    let folder = edited(&[&[("client: adapter", "client: adapter\n  duration: 6s")], edits].concat());
+    with_faults(folder.path(), &[("OFFERS", offers), ("BUG", bug)], "")
+}
+
+#[test]
+#[ignore = "slow: it runs real programs"]
+fn each_answer_of_an_adapter_is_judged() {
+    needs_programs!();
+    for (offers, bug, words) in [
+        ("get put", "put:failed", "which had failed"),
+        ("insert members", "insert:failed", "which had failed"),
+        ("insert members", "members:twice", "finds one twice"),
+        ("append read", "append:backwards", "but is before it in"),
+        ("append read", "read:page", "but an ordinary read gives 3 values"),
+        ("get put cas", "cas:weak", "has the expected value, and nothing competes"),
+        ("lock unlock", "unlock:idle", "`lock` of `lock0` fails: it gives `false`"),
+        ("lock unlock", "lock:endless", "`a lock ends without its owner` fails"),
+    ] {
+        assert_says(&calmly(offers, bug, &[]), 1, &[words]);
+    }
+}
+
+#[test]
+#[ignore = "slow: it runs real programs"]
+fn reads_of_counters_sets_and_logs_may_lag_unless_they_must_be_linearizable() {
+    needs_programs!();
+    let strict =
+        [("client: adapter", "client: adapter\n  target: primary\n  expect: { linearizable: held }")];
+    for (offers, bug) in
+        [("add count", "count:late"), ("insert members", "members:late"), ("append read", "read:late")]
+    {
+        let alone = [("client: adapter", "client: adapter\n  target: primary")];
+        assert_says(&calmly(offers, bug, &alone), 0, &["HELD"]);
+        assert_says(&calmly(offers, bug, &strict), 1, &["lacks a write that was confirmed or read"]);
+    }
+    assert_says(&calmly("", "", &strict), 0, &["HELD"]);
+}
+
+#[test]
+#[ignore = "slow: it runs real programs"]
+fn a_replica_is_read_in_the_end_unless_it_never_served() {
+    needs_programs!();
+    assert_says(&calmly("get put", "get:follower", &[]), 0, &["not judged: what followers hold"]);
+    assert_says(&calmly("get put", "get:after", &[]), 1, &["replica-1 doesn't say what it holds: no more"]);
+    let aside = [("image: python:3", "image: python:3\n    depends_on: [primary]")];
+    assert_says(&calmly("add count", "count:local", &aside), 1, &["`replicas have equal counters` fails"]);
+}
+
+#[test]
+#[ignore = "slow: it runs real programs"]
+fn slow_answers_neither_fail_a_run_nor_hide_a_short_lock() {
+    needs_programs!();
+    assert_says(&calmly("get put add count", "", &[(r#"["BUG"#, r#"["DELAY=0.3", "BUG"#)]), 0, &["HELD"]);
+    assert_says(
+        &calmly("lock unlock", "lock:short", &[(r#"["BUG"#, r#"["DELAY=0.42", "BUG"#)]),
+        1,
+        &["mutex"],
+    );
+}
+
+#[test]
+#[ignore = "slow: it runs real programs"]
+fn the_unknown_additions_of_an_outage_hide_no_doubled_one() {
+    needs_programs!();
+    let folder = edited(&[
+        ("client: adapter", "client: adapter\n  duration: 8s"),
+        (r#"["BUG"#, r#"["DOUBTS=1", "BUG"#),
+    ]);
+    let variables = [("OFFERS", "add count"), ("BUG", "add:replay:restart")];
+    assert_says(&with_faults(folder.path(), &variables, &crash("primary-1")), 1, &["add up to at most"]);
+}
+
 /// Two shards with this number of `copies` each, of which the key `lost` has only one.
 fn shards(copies: usize, lost: &str) -> TempDir {
     let folder = tempfile::tempdir().unwrap();

@@ -186,12 +186,21 @@ fn arrange_adapter(Project { services, workload, absent, .. }: &mut Project) -> 
     let targets = Vec::from_iter(listed_roles(target).map(workload::role_and_port));
     let port_of =
         |service: &Service| targets.iter().find(|(role, _)| *role == service.role()).map(|(_, port)| *port);
+    let leaders = Vec::from_iter(others.iter().filter(|one| port_of(one).is_some()));
+    let is_follower =
+        |one: &&&Service| port_of(one).is_none() && leaders.iter().any(|leader| follows(one, leader));
+    let with_port = |one: &&Service| match given(workload, "port") {
+        Some(_) => one.role(),
+        None => format!("{}:{}", one.role(), own_port(one).unwrap_or_default()),
+    };
+    let followers = Vec::from_iter(others.iter().filter(is_follower).map(with_port));
+    let replicas = (!followers.is_empty()).then(|| format!("{target}, {}", followers.join(", ")));
     let nodes: u64 =
         services.iter().filter(|one| port_of(one).is_some()).map(|one| one.deployment.replicas).sum();
     for service in services.iter_mut() {
         let Some(port) = port_of(service) else { continue };
         let port = port.or_else(|| given(workload, "port")?.parse().ok());
-        let port = port.or_else(|| workload::port(service)).or(service.ports.first().copied());
+        let port = port.or_else(|| own_port(service));
         let is_unknown = service.known().is_none();
         let own = &mut service.deployment.own;
         port.into_iter().for_each(|port| imply(own, "ready", port.to_string()));
@@ -199,7 +208,27 @@ fn arrange_adapter(Project { services, workload, absent, .. }: &mut Project) -> 
             imply(own, CLUSTER, quoted("targets"));
         }
     }
+    replicas.into_iter().for_each(|replicas| imply(workload, "replicas", quoted(&replicas)));
     Ok(())
+}
+
+fn own_port(service: &Service) -> Option<u16> {
+    workload::port(service).or(service.ports.first().copied())
+}
+
+/// Whether `service` is the same server as `leader`, and is told its name. It then has a copy of the data, without any request.
+fn follows(service: &Service, leader: &Service) -> bool {
+    let is_alike = match service.instance() {
+        Some(own) => {
+            leader.known().is_some_and(|product| product.name() == own.product.name())
+                && own.replicates()
+                && !own.manages_failover()
+        }
+        None => {
+            service.image == leader.image && service.whole_command().first() == leader.whole_command().first()
+        }
+    };
+    is_alike && own_port(service).is_some() && own_port(service) == own_port(leader) && names(service, leader)
 }
 
 fn arrange_harness(Project { services, workload, absent, left_out, notes, .. }: &mut Project) -> Result<()> {
@@ -236,15 +265,19 @@ fn arrange_harness(Project { services, workload, absent, left_out, notes, .. }: 
 
 /// Whether another of `all` waits for `service`, or has its name or address in its command or variables.
 fn is_used(service: &Service, all: &[Service]) -> bool {
+    all.iter().filter(|other| other.name != service.name).any(|other| {
+        other.deployment.after.iter().any(|(name, _)| *name == service.name) || names(other, service)
+    })
+}
+
+/// Whether `other` has the name or address of `service` in its command or variables.
+fn names(other: &Service, service: &Service) -> bool {
     let names = || service.aliases.iter().chain([&service.name]).chain(&service.deployment.rules.addresses);
     let has_name = |text: &String| {
         let mut words = text.split(|letter: char| !letter.is_alphanumeric() && !"-_.".contains(letter));
         words.any(|word| names().any(|name| name == word))
     };
-    all.iter().filter(|other| other.name != service.name).any(|other| {
-        other.deployment.after.iter().any(|(name, _)| *name == service.name)
-            || other.whole_command().iter().chain(other.environment.values()).any(has_name)
-    })
+    other.whole_command().iter().chain(other.environment.values()).any(has_name)
 }
 
 /// Whether `service` has test templates, or will have once it is built.

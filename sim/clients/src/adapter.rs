@@ -4,7 +4,9 @@
 //! `docs/reference/adapters.md`.
 
 mod again;
+mod counters;
 mod holdings;
+mod peers;
 mod shards;
 mod steps;
 mod trial;
@@ -13,12 +15,13 @@ mod workers;
 pub use super::settings::TRIAL;
 pub use workers::{Process, next_start, open_ahead, start_spares};
 
-pub(super) use again::try_all as try_again;
+pub(super) use again::{try_all as try_again, try_reads};
 pub(super) use holdings::{Holding, compare_replicas};
+pub(super) use peers::do_followers_serve;
 pub(super) use shards::{lacking_copy, learn as learn_shards};
 pub(super) use steps::Step;
 pub(super) use trial::run as run_trial;
-pub(super) use workers::is_broken;
+pub(super) use workers::{is_broken, is_writable, while_answering};
 
 use super::leader::{Leader, Replica, Standing};
 use super::mix::{self, Operation, Repertoire};
@@ -85,7 +88,7 @@ impl Operate for Connection {}
 
 impl Speak for Connection {
     async fn open(settings: &Settings, endpoint: &Endpoint) -> Result<Self, Trouble> {
-        let connection = Self { settings: Arc::new(settings.clone()), endpoint: endpoint.clone() };
+        let connection = Self::to(settings, endpoint);
         connection.worker().await?;
         Ok(connection)
     }
@@ -133,6 +136,10 @@ impl Replica for Connection {
 }
 
 impl Connection {
+    fn to(settings: &Settings, endpoint: &Endpoint) -> Self {
+        Self { settings: Arc::new(settings.clone()), endpoint: endpoint.clone() }
+    }
+
     async fn worker(&self) -> Result<Worker, Trouble> {
         workers::take(&self.settings, &self.endpoint).await
     }
@@ -145,7 +152,12 @@ impl Connection {
     /// One attempt of transaction `id`. A conflict is an answer, like a commit.
     pub(super) async fn transact(&self, id: Id, steps: Vec<ListStep>) -> Result<(), Trouble> {
         let mut worker = self.worker().await?;
-        let level = self.settings.must_keep.unwrap_or(Isolation::Serializable);
+        let usual = if self.settings.is_linearizable {
+            Isolation::StrictSerializable
+        } else {
+            Isolation::Serializable
+        };
+        let level = self.settings.must_keep.unwrap_or(usual);
         record(Fact::Transact { id, level, steps: steps.clone() });
         let answer = worker.transact(&steps, false).await;
         let is_last = id.client() == LAST_CLIENT;
@@ -174,9 +186,7 @@ impl Worker {
 
     /// Makes a request whose result doesn't matter.
     async fn change(&mut self, request: Value) -> Result<(), Trouble> {
-        let answer = self.call(request, "anything", |_| Some(())).await;
-        self.note_write(answer.as_ref().err());
-        answer
+        self.call(request, "anything", |_| Some(())).await
     }
 
     async fn flag(&mut self, request: Value) -> Result<bool, Trouble> {
@@ -257,9 +267,12 @@ fn kinds(settings: &Settings) -> impl Iterator<Item = &'static Operation> {
     offered.filter(move |kind| names_none || settings.makes(kind.word))
 }
 
-/// Records the kinds that the workload names and the adapter lacks.
-pub(super) fn note_lacking(settings: &Settings) {
+/// The load begins for `client`. Records the kinds that the workload names and the adapter lacks.
+pub(super) fn begin(settings: &Settings, client: u32) {
     if settings.protocol == Protocol::Adapter {
+        if client == 0 && settings.replicas.len() > 1 {
+            sim::task::spawn(peers::ask_followers(settings.clone()));
+        }
         for lacking in settings.operations.iter().filter(|word| *word != mix::ALL && !offers(word)) {
             mix::skip(&format!("`{lacking}`"), "the adapter doesn't offer it");
         }

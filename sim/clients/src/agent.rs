@@ -5,7 +5,7 @@ use super::operations::{Caller, LAST_CLIENT};
 use super::patience::Patience;
 use super::settings::{Endpoint, LAST_KEY, Settings};
 use super::{
-    Connection, Protocol, Trouble, Why, adapter, leader, messages, reread, staying, transactions, value,
+    Connection, Protocol, Trouble, Why, adapter, leader, messages, mix, reread, staying, transactions, value,
 };
 use futures_util::future::join;
 use sim::history::{Digest, Fact, FailureKind, Id};
@@ -20,6 +20,8 @@ const PORT: u16 = 1;
 /// The time for one key, unless clients wait longer, and for all.
 const KEY_TIMEOUT: Duration = Duration::from_secs(2);
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// An adapter has this time for all keys, as long as it answers.
+const SLOW_TIMEOUT: Duration = Duration::from_secs(900);
 /// How often a key is asked for.
 const ATTEMPTS: u32 = 3;
 const PAUSE: Duration = Duration::from_millis(250);
@@ -83,19 +85,20 @@ async fn answer(settings: &Settings, endpoint: &Endpoint, question: &[u8]) -> St
         let mut connection = Connection::open(settings, endpoint).await?;
         let held = hold(settings, endpoint, &mut connection).await?;
         let Connection::Adapter(adapter) = connection else { return Ok((held, Vec::new())) };
-        Ok((held, adapter.holdings().await?))
+        Ok((held, adapter.holdings(true).await?))
     };
     let is_refusal = |trouble: &Trouble| match settings.protocol {
-        Protocol::Adapter => matches!(trouble, Trouble::Unavailable(_)),
-        _ => matches!(trouble.cause().0, FailureKind::Status(_)),
-    };
-    let (held, further) = match timeout(TIMEOUT, all).await {
-        Ok(Ok(all)) => all,
-        Ok(Err(trouble)) if is_refusal(&trouble) && staying::serves_only_leader(settings) => {
-            return format!("{REFUSES}{}", trouble.why());
+        Protocol::Adapter => {
+            let has_one_writer = !settings.is_spread || staying::serves_only_leader(settings);
+            matches!(trouble, Trouble::Unavailable(_)) && has_one_writer && !adapter::do_followers_serve()
         }
-        Ok(Err(trouble)) => return format!("no: {}", trouble.why()),
-        Err(_) => return "no: it doesn't answer in time".to_owned(),
+        _ => matches!(trouble.cause().0, FailureKind::Status(_)) && staying::serves_only_leader(settings),
+    };
+    let (held, further) = match adapter::while_answering(&endpoint.node, TIMEOUT, all).await {
+        Some(Ok(all)) => all,
+        Some(Err(trouble)) if is_refusal(&trouble) => return format!("{REFUSES}{}", trouble.why()),
+        Some(Err(trouble)) => return format!("no: {}", trouble.why()),
+        None => return "no: it doesn't answer in time".to_owned(),
     };
     let mut text: String = held.iter().map(|(key, values)| format!("{key}={values:?}\n")).collect();
     text.extend(further.iter().map(|holding| format!("{holding:?}\n")));
@@ -205,8 +208,9 @@ async fn has_drained(id: Id, settings: Settings) -> bool {
     }
     let (mut reported, mut patience, mut is_spent) = (None, Patience::new(&settings), false);
     loop {
-        let is_late = begun.elapsed() > settings.converge;
-        let agreement = agree(&settings.replicas, is_spent).await;
+        let asked_after = begun.elapsed();
+        let is_late = asked_after > settings.converge;
+        let agreement = agree(&settings, is_spent).await;
         // A silent replica takes seconds to ask, and the drain may end before the next round does.
         let is_late = is_late || settings.is_spread && begun.elapsed() > settings.converge;
         match agreement {
@@ -214,13 +218,17 @@ async fn has_drained(id: Id, settings: Settings) -> bool {
             Ok(true) if is_spent || adapter::lacking_copy().is_none() => {
                 adapter::compare_replicas();
                 patience.record("the replicas agreed", patience.late_by().filter(|_| !is_spent));
+                if is_adapter && !is_spent {
+                    adapter::try_reads(&settings).await;
+                }
                 return true;
             }
             Ok(_) => {
                 if is_adapter {
                     adapter::learn_shards(&settings).await;
                 }
-                is_spent = patience.is_spent(begun.elapsed());
+                // The time that an adapter's reads take isn't the replicas' lag.
+                is_spent = patience.is_spent(if is_adapter { asked_after } else { begun.elapsed() });
             }
             Err(why) if is_late && reported.as_ref() != Some(&why) => {
                 record(Fact::Note { text: why.clone() });
@@ -236,10 +244,10 @@ async fn has_drained(id: Id, settings: Settings) -> bool {
 }
 
 /// Whether all replicas have recorded their data, because they agree or the time is over.
-async fn agree(replicas: &[Endpoint], is_late: bool) -> Result<bool, String> {
+async fn agree(settings: &Settings, is_late: bool) -> Result<bool, String> {
     let (mut first, mut serving, mut refusal) = (None, Vec::new(), None);
-    for Endpoint { node, .. } in replicas {
-        let holds = ask(node, "").await?;
+    for Endpoint { node, .. } in &settings.replicas {
+        let holds = ask(settings, node, "").await?;
         if let Some(why) = holds.strip_prefix(REFUSES) {
             refusal = Some(format!("{node} doesn't say what it holds: {why}"));
             continue;
@@ -250,22 +258,31 @@ async fn agree(replicas: &[Endpoint], is_late: bool) -> Result<bool, String> {
         }
     }
     // If a follower serves, all must.
-    if let Some(why) = refusal.filter(|_| serving.len() != 1) {
-        return Err(why);
+    match refusal {
+        Some(why) if serving.len() != 1 => return Err(why),
+        Some(_) if settings.protocol == Protocol::Adapter => {
+            mix::skip("what followers hold", "they serve no reads")
+        }
+        _ => {}
     }
     let Some(first) = first else { return Ok(true) };
     let question = if is_late { "any" } else { &first };
     for node in serving {
         // The data may have changed meanwhile.
-        if ask(node, question).await? != first && !is_late {
+        if ask(settings, node, question).await? != first && !is_late {
             return Ok(false);
         }
     }
     Ok(true)
 }
 
-async fn ask(node: &str, question: &str) -> Result<String, String> {
-    let answer = sim::rpc::call(node, PORT, question.as_bytes(), TIMEOUT + KEY_TIMEOUT).await;
+async fn ask(settings: &Settings, node: &str, question: &str) -> Result<String, String> {
+    let (call, limit) =
+        (|limit| sim::rpc::call(node, PORT, question.as_bytes(), limit), TIMEOUT + KEY_TIMEOUT);
+    let answer = match settings.protocol {
+        Protocol::Adapter => adapter::while_answering(node, limit, call(SLOW_TIMEOUT)).await.flatten(),
+        _ => call(limit).await,
+    };
     let answer = answer.map(|answer| String::from_utf8_lossy(&answer).into_owned());
     let answer = answer.ok_or_else(|| format!("{node} doesn't say what it holds"))?;
     match answer.strip_prefix("no: ") {

@@ -76,7 +76,7 @@ pub fn client_with(client: Client, poison: Option<Task>) -> Task {
             // The requests that were due meanwhile would all come at once. But a run without any would show nothing.
             if mix::prepare(&settings, end).await {
                 operations.retain(|operation| operation.at_ns >= Instant::now().as_nanos());
-                adapter::note_lacking(&settings);
+                adapter::begin(&settings, client.index);
             }
         }
         if let Some(begin) = settings.protocol.about().begin.filter(|_| client.index == 0 && settings.rereads)
@@ -255,6 +255,7 @@ impl Caller {
         let (mut in_doubt, mut is_recorded) = (false, false);
         for attempt in 1..=retries.saturating_add(1) {
             record(Fact::Submit { id, attempt });
+            let was_writable = adapter::is_writable();
             let answer = self.attempt(id, ask, &mut is_recorded, &mut rng).await;
             // Record why the run doesn't end.
             if let Err(trouble) = &answer
@@ -286,6 +287,14 @@ impl Caller {
                     // A retry that may take effect again is recorded again.
                     is_recorded = false;
                 }
+                // A retry would hide that the failed write has had its effect.
+                Err(Trouble::Unavailable(_))
+                    if was_writable && attempt == 1 && is_recorded && id.client() != LAST_CLIENT =>
+                {
+                    if self.shows(ask, &mut rng).await {
+                        break;
+                    }
+                }
                 Err(Trouble::Unavailable(_) | Trouble::Refused { .. }) => {}
             }
             if attempt > retries || id.client() != LAST_CLIENT && !restraint.pay() {
@@ -296,8 +305,19 @@ impl Caller {
         if let Some(trouble) = last {
             record(trouble.fact(id, Then::GiveUp));
         }
+        // Only an adapter promises that for each `failed`.
+        if is_recorded && !in_doubt && self.settings.protocol == Protocol::Adapter {
+            record(Fact::NotWritten { id });
+        }
         record(Fact::GiveUp { id });
         false
+    }
+
+    /// Whether a read finds the value that `ask` writes.
+    async fn shows(&self, ask: &Ask, rng: &mut Stream) -> bool {
+        let Ask::Write { key, value } = ask else { return false };
+        let found = self.attempt(mix::next_id(), &Ask::Read { key: key.clone() }, &mut false, rng).await;
+        found == Ok(value::digest(value, self.settings.value_bytes))
     }
 
     /// Sends one request to one node.
@@ -402,7 +422,7 @@ impl Caller {
             Ask::Read { key } => {
                 // Several HTTP servers may be separate stores.
                 let is_one = settings.targets.len() == 1 || settings.protocol.about().is_one_store;
-                let session = !settings.read_anywhere && is_one && connection.is_in_session();
+                let session = !settings.read_anywhere && is_one && connection.is_in_session(id);
                 record(Fact::Read { id, key: settings.name(key), session });
                 let expected = watched::expected(&settings.store, key);
                 let get = connection.get(key, settings.read_anywhere);

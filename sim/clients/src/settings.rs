@@ -81,6 +81,8 @@ pub(super) struct Settings {
     pub(super) levels: Option<Levels>,
     /// The level of an adapter's transactions, if the scenario names one.
     pub(super) must_keep: Option<Isolation>,
+    /// Whether the scenario expects that all reads are current.
+    pub(super) is_linearizable: bool,
     /// Whether the adapter's trial replaces the workload.
     pub(super) is_trial: bool,
 }
@@ -380,6 +382,10 @@ impl Settings {
             queue: Queue::of(deployment),
             levels,
             must_keep: Isolation::named(deployment.setting(MUST_KEEP)),
+            is_linearizable: deployment
+                .plan()
+                .and_then(|plan| plan.expect.get("linearizable"))
+                .is_some_and(|verdict| verdict == "held"),
             is_trial: deployment.flag(TRIAL),
         }
     }

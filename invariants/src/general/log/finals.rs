@@ -85,6 +85,34 @@ impl Log {
         cases.into_iter()
     }
 
+    /// The messages that come after one which was published after their confirmation. A confirmation with a position shows that
+    /// earlier.
+    pub(super) fn overtaken(&self) -> Vec<Case> {
+        let mut cases = Vec::new();
+        for read in self.contents.values().filter(|read| !read.is_copy) {
+            let mut latest: Option<(u64, Entry)> = None;
+            for entry in &read.entries {
+                let Some(own) = self.messages.get(&entry.id) else { continue };
+                let has_position = own.seen.as_ref().is_some_and(|seen| seen.is_confirmation);
+                if let Some((published_ns, other)) = latest.filter(|_| own.publications == 1 && !has_position)
+                    && let Some(confirmed) = own.confirmed.filter(|at| at.at_ns < published_ns)
+                {
+                    let (id, name, at) = (entry.id, &self.name, readable(confirmed.at_ns));
+                    let message = format!(
+                        "message {} was published after {id} was confirmed at {at}, but is before it in `{name}`",
+                        other.id
+                    );
+                    let mut evidence = vec![confirmed.event(Fact::Confirm { id })];
+                    evidence.extend([other, *entry].map(|it| read.near(name, it.position, true)));
+                    evidence.dedup();
+                    cases.push(Case { anomaly: Anomaly::Reordered, id: other.id, message, evidence });
+                }
+                latest = latest.filter(|(ns, _)| *ns > own.published_ns).or(Some((own.published_ns, *entry)));
+            }
+        }
+        cases
+    }
+
     pub(super) fn differences(&self) -> Option<Case> {
         let mut replicas = self.contents.values().filter(|read| !read.is_copy);
         let first = replicas.next()?;

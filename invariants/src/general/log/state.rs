@@ -212,7 +212,7 @@ impl Log {
     pub(super) fn anomalies(&self, upsets: &Upsets) -> Vec<Case> {
         let mut cases = self.cases.clone();
         cases.extend(self.aborted().chain(self.missing()).chain(self.surplus()).chain(self.skipped()));
-        cases.extend(self.differences());
+        cases.extend(self.differences().into_iter().chain(self.overtaken()));
         cases.extend(self.wrong_scans(upsets));
         cases.extend(self.torn_batches().chain(self.ignored_conditions()).chain(self.wrong_refusals(upsets)));
         cases

@@ -63,6 +63,37 @@ def has_restarted(db: Redis) -> bool:
     return db("ROLE")[0] == "master" and db("SET", "first-run", run, "NX", "GET") not in (None, run)
 
 
+def fail_once_written(db: Redis, request: Any) -> Any:
+    RIGHT[request["op"]](db, request)
+    return refuse() if db("INCR", "writes") % 5 == 0 else None
+
+
+def late(db: Redis, request: Any) -> Any:
+    """An ordinary read gives the result that it had the last time."""
+    found = RIGHT[request["op"]](db, request)
+    before = db("SET", "cached-" + request["key"], json.dumps(found), "GET")
+    return json.loads(before) if before and not request["local"] else found
+
+
+def add_and_replay(db: Redis, request: Any) -> Any:
+    """The first addition after a restart repeats the last one of each counter."""
+    if has_restarted(db) and db("SETNX", "replayed", 1):
+        for key in db("HKEYS", "last"):
+            db("INCRBY", key, db("HGET", "last", key))
+    db("HSET", "last", request["key"], request["amount"])
+    return RIGHT["add"](db, request)
+
+
+def is_calm() -> bool:
+    return os.path.exists("/run/hogwash/faults-over")
+
+
+def flush_backwards(db: Redis, request: Any) -> Any:
+    move = "while redis.call('LMOVE', KEYS[2], KEYS[1], 'RIGHT', 'RIGHT') do end"
+    db("EVAL", move, 2, request["key"], "new-" + request["key"])
+    return RIGHT["read"](db, request)
+
+
 def refuse() -> NoReturn:
     raise ValueError("no more")
 
@@ -101,12 +132,28 @@ WRONG: Operations = {
     "delete:restart": lambda db, r: refuse() if has_restarted(db) else RIGHT["delete"](db, r),
     "lock:short": lambda db, r: RIGHT["lock"](db, r | {"ms": r["ms"] * 4 // 5}),
     "count:local": lambda db, r: int(db("GET", r["key"]) or 0) - (r["local"] and db("ROLE")[0] != "master"),
+    "add:replay:restart": add_and_replay,
+    "unlock:idle": lambda _db, _r: None,
+    "put:failed": fail_once_written,
+    "insert:failed": fail_once_written,
+    "count:late": late,
+    "members:late": late,
+    "read:late": late,
+    "read:page": lambda db, r: db("LRANGE", r["key"], 0, -1 if r["local"] else 2),
+    "members:twice": lambda db, r: 2 * db("SMEMBERS", r["key"]),
+    "append:backwards": lambda db, r: db("RPUSH", "new-" + r["key"], r["value"]),
+    "cas:weak": lambda db, r: db("INCR", "swaps") % 3 > 0 and RIGHT["cas"](db, r),
+    "lock:endless": lambda db, r: db("SET", r["key"], r["owner"], "NX") == "OK",
+    "get:follower": lambda db, r: db("GET", r["key"]) if db("ROLE")[0] == "master" else refuse(),
+    "get:after": lambda db, r: refuse() if db("ROLE")[0] != "master" and is_calm() else db("GET", r["key"]),
     "put:short": lambda db, r: db("SET", r["key"], r["value"][:255]),
     "get": lambda db, r: print("reading", flush=True),
     "delete": lambda db, r: r["name"],
 }
 
 operations = RIGHT | {name.partition(":")[0]: wrong for name, wrong in WRONG.items() if name == BUG}
+if BUG == "append:backwards":
+    operations["read"] = flush_backwards
 db = None
 for line in sys.stdin:
     request = json.loads(line)
@@ -117,11 +164,12 @@ for line in sys.stdin:
             answer: object = {"ok": os.environ.get("OFFERS", "").split() or list(RIGHT)}
         else:
             db = db or Redis(*address)
+            time.sleep(float(os.environ.get("DELAY", "0")))
             if BUG.endswith(":restart"):
                 has_restarted(db)  # The first call notes the first run.
             answer = {"ok": operations[request["op"]](db, request)}
     except ValueError as error:
         answer, db = {"failed": str(error)}, None
     except OSError as error:
-        answer, db = {"unknown" if db else "failed": str(error)}, None
+        answer, db = {"unknown" if db or "DOUBTS" in os.environ else "failed": str(error)}, None
     print(json.dumps(answer), flush=True)

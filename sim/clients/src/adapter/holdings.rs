@@ -1,10 +1,11 @@
 //! What each replica holds in the end beside its keys: its sets, counters, logs and lists.
 
-use super::workers::offers;
-use super::{Connection, shards, steps};
+use super::workers::{offers, quoted, while_answering};
+use super::{Connection, shards, steps, swapped_keys, trial};
 use crate::{Trouble, mix, transactions, value};
 use sim::history::{Digest, Entry, Fact, ListStep};
 use sim::node::record;
+use sim::text::counted;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -18,7 +19,7 @@ thread_local! {
 }
 
 /// The content of a key. Replicas that agree have equal ones.
-#[derive(Debug)]
+#[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Holding {
     Set(String, Vec<Digest>),
     Counter(String, i64),
@@ -27,26 +28,26 @@ pub(crate) enum Holding {
 }
 
 impl Connection {
-    pub(crate) async fn holdings(&self) -> Result<Vec<Holding>, Trouble> {
+    pub(crate) async fn holdings(&self, is_local: bool) -> Result<Vec<Holding>, Trouble> {
         let (mut worker, bytes) = (self.worker().await?, self.settings.value_bytes);
         let keys = |kind: &str| if offers(kind) { steps::keys(kind) } else { Vec::new() };
         let mut all = Vec::new();
         for key in keys("insert") {
-            let members = worker.list("members", &key, true).await?;
+            let members = worker.list("members", &key, is_local).await?;
             let mut values = Vec::from_iter(members.iter().map(|text| value::digest(text, bytes)));
             values.sort_unstable();
             all.push(Holding::Set(key, values));
         }
         for key in keys("add") {
-            let amount = worker.count(&key, true).await?;
+            let amount = worker.count(&key, is_local).await?;
             all.push(Holding::Counter(key, amount));
         }
         for key in keys("append") {
-            let entries = steps::entries(&worker.list("read", &key, true).await?, bytes);
+            let entries = steps::entries(&worker.list("read", &key, is_local).await?, bytes);
             all.push(Holding::Log(key, entries));
         }
         for key in transactions::lists() {
-            let steps = worker.transact(&[ListStep::Read { key, found: None }], true).await?;
+            let steps = worker.transact(&[ListStep::Read { key, found: None }], is_local).await?;
             let Some([ListStep::Read { found: Some(found), .. }]) = steps.as_deref() else {
                 return Err(Trouble::unknown("a read conflicts with a transaction"));
             };
@@ -54,9 +55,61 @@ impl Connection {
         }
         Ok(all)
     }
+
+    /// The values of all plain keys, and all holdings.
+    async fn everything(
+        &self,
+        is_local: bool,
+    ) -> Result<(Vec<(String, Option<String>)>, Vec<Holding>), String> {
+        let all = async {
+            let (mut worker, mut values) = (self.worker().await?, Vec::new());
+            for key in self.settings.all_keys().chain(swapped_keys(&self.settings)).filter(|_| offers("put"))
+            {
+                let value = worker.get(&key, is_local).await?;
+                values.push((key, value));
+            }
+            drop(worker);
+            Ok::<_, Trouble>((values, self.holdings(is_local).await?))
+        };
+        let answer = while_answering(&self.endpoint.node, trial::ANSWER, all).await;
+        answer.ok_or("a read gets no answer")?.map_err(|trouble| format!("a read fails: {}", trouble.why()))
+    }
+}
+
+/// A key for which an ordinary read on `connection` gives something else than the replicas have, in words.
+pub(super) async fn difference(connection: &Connection) -> Result<Option<String>, String> {
+    let (values, holdings) = connection.everything(false).await?;
+    let mut held = Err(String::new());
+    for replica in &connection.settings.replicas {
+        held = Connection::to(&connection.settings, replica).everything(true).await;
+        if held.is_ok() {
+            break;
+        }
+    }
+    let (held_values, held) = held?;
+    let text = |value: &Option<String>| value.as_deref().map_or_else(|| "nothing".to_owned(), quoted);
+    let plain = values.iter().zip(&held_values).find(|(found, held)| found != held);
+    let plain = plain.map(|((key, found), (_, held))| (format!("`{key}`"), text(found), text(held)));
+    let other = holdings.iter().zip(&held).find(|(found, held)| found != held).map(|(found, held)| {
+        let ((key, found), (_, held)) = (found.words(), held.words());
+        (key, if found == held { "other ones".to_owned() } else { found }, held)
+    });
+    Ok(plain.or(other).map(|(key, found, held)| {
+        format!("the replicas have {held} in {key}, but an ordinary read gives {found}")
+    }))
 }
 
 impl Holding {
+    /// Its key, and how much it has.
+    fn words(&self) -> (String, String) {
+        match self {
+            Self::Set(key, values) => (format!("`{key}`"), counted(values.len(), "value")),
+            Self::Counter(key, amount) => (format!("`{key}`"), amount.to_string()),
+            Self::Log(key, entries) => (format!("`{key}`"), counted(entries.len(), "value")),
+            Self::List(key, elements) => (format!("list {key}"), format!("{elements:?}")),
+        }
+    }
+
     /// Records it as that of the current node.
     pub(crate) fn record(self) {
         let replica = sim::node::name();

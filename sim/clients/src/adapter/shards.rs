@@ -43,7 +43,7 @@ thread_local! {
 }
 
 /// The write and the local read of each new key. Their names begin like the workload's, since shards may be ranges of keys.
-fn probes(settings: &Settings) -> Vec<[Value; 2]> {
+pub(super) fn probes(settings: &Settings) -> Vec<[Value; 2]> {
     let Some((write, read)) = GROUPS.into_iter().find(|(write, _)| offers(write)) else { return Vec::new() };
     let stems = if write == "put" {
         Vec::from_iter((0..settings.keys).map(settings::key))

@@ -2,29 +2,47 @@
 //!
 //! Each attempt is an operation of its own, since the laws would take a repeated addition for the same one.
 
-use super::Connection;
 use super::workers::Worker;
+use super::{Connection, counters};
 use crate::{Trouble, mix, value};
 use serde_json::json;
 use sim::history::{Entry, Fact, Ground, Id};
 use sim::node::record;
 use sim::rng::Stream;
 use sim::time::{Instant, sleep_until, timeout};
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// The keys of each kind. With few, requests meet.
-const KEYS: u64 = 2;
+const KEYS: usize = 2;
 /// Requests that compete wait for the next multiple of this time, so that they arrive together.
 const BEAT_NS: u64 = 200_000_000;
 /// A lock is asked to last for this time, and is held for a part of it.
 pub(super) const LOCK_LASTS: Duration = Duration::from_secs(5);
 const LOCK_HELD: std::ops::Range<Duration> = Duration::from_millis(20)..Duration::from_secs(3);
-/// The last lock of a run is held for longer. Clocks may differ, so it needn't last beyond the second time.
-const LOCK_TRIED_AFTER: Duration = Duration::from_millis(4500);
+/// Another owner asks for the last lock of a run after these times, of which the earlier ones are for slow answers. Clocks may
+/// differ, so the lock needn't last beyond the second constant.
+const LOCK_TRIED_AFTER_MS: [u64; 5] = [0, 3000, 3500, 4000, 4500];
 const LOCK_SURE_FOR: Duration = Duration::from_millis(4900);
-/// One of this many requests to a log reads it.
+/// The kinds whose keys only grow. One of this many of their requests is a read.
+const GROWING: [&str; 3] = ["add", "insert", "append"];
 const READS_ONE_IN: u64 = 4;
+
+/// The compare-and-sets of one key.
+#[derive(Default)]
+struct Swaps {
+    /// The number of all, and of those that have surely had their effect or none.
+    sent: u64,
+    ended: u64,
+    replaced: BTreeSet<Option<String>>,
+}
+
+thread_local! {
+    /// By key. Each world has its own thread.
+    static SWAPS: RefCell<BTreeMap<String, Swaps>> = RefCell::default();
+}
 
 /// A request.
 pub(crate) struct Step {
@@ -32,6 +50,8 @@ pub(crate) struct Step {
     kind: &'static str,
     key: String,
     is_read: bool,
+    /// Whether it is one of those after the faults.
+    is_last: bool,
     held: Duration,
 }
 
@@ -39,7 +59,7 @@ pub(crate) struct Step {
 pub(super) fn keys(kind: &str) -> Vec<String> {
     let name = match kind {
         "cas" => "swapped",
-        "add" => "counter",
+        "add" => return counters::keys(),
         "insert" => "set",
         "append" => "log",
         _ => "lock",
@@ -71,25 +91,27 @@ impl Step {
     pub(super) const KINDS: [&str; 5] = ["add", "insert", "append", "cas", "lock"];
 
     pub(super) fn draw(kind: &'static str, rng: &mut Stream) -> Self {
-        let key = rng.pick(&keys(kind)).cloned().unwrap_or_default();
+        let key = rng.pick(&keys(kind)[..KEYS]).cloned().unwrap_or_default();
         Self {
             kind,
             key,
-            is_read: kind == "append" && rng.below(0..READS_ONE_IN) == 0,
+            is_read: GROWING.contains(&kind) && rng.below(0..READS_ONE_IN) == 0,
+            is_last: false,
             held: rng.duration(LOCK_HELD),
         }
     }
 
-    /// One for each key of this `kind`, and for a log a read too.
+    /// A write for each of the first keys of this `kind`.
     pub(super) fn last(kind: &'static str) -> Vec<Self> {
         let keys = if Self::KINDS.contains(&kind) { keys(kind) } else { Vec::new() };
-        let step = |key: &String, is_read| Self { kind, key: key.clone(), is_read, held: Duration::ZERO };
-        let read = keys.first().filter(|_| kind == "append").map(|key| step(key, true));
-        keys.iter().map(|key| step(key, false)).chain(read).collect()
+        keys.into_iter()
+            .take(KEYS)
+            .map(|key| Self { kind, key, is_read: false, is_last: true, held: Duration::ZERO })
+            .collect()
     }
 
     pub(super) fn operation(&self) -> &'static str {
-        if self.is_read { "read" } else { self.kind }
+        self.kind
     }
 
     pub(super) fn words(&self) -> String {
@@ -104,10 +126,13 @@ impl Step {
                 swap(connection.worker().await?, self.key.clone(), ids, bytes).await?
             }
             "lock" => {
-                let (mut worker, owner) = (connection.worker().await?, mix::next_id().to_string());
-                let is_taken = worker.lock(&self.key, &owner, LOCK_LASTS).await?;
-                if is_taken {
-                    worker.unlock(&self.key, &owner).await?;
+                let (mut worker, mut is_taken) = (connection.worker().await?, true);
+                // The second owner shows that `unlock` has its effect.
+                for owner in [mix::next_id(), mix::next_id()].map(|id| id.to_string()) {
+                    is_taken = is_taken && worker.lock(&self.key, &owner, LOCK_LASTS).await?;
+                    if is_taken {
+                        worker.unlock(&self.key, &owner).await?;
+                    }
                 }
                 is_taken
             }
@@ -127,35 +152,24 @@ impl Step {
     /// One attempt, whose operations get their ids from `next_id`.
     pub(crate) async fn run(&self, connection: &Connection, next_id: impl Fn() -> Id) -> Result<(), Trouble> {
         let (mut worker, bytes) = (connection.worker().await?, connection.settings.value_bytes);
-        let (id, key) = (next_id(), self.key.clone());
+        let is_chosen = self.kind == "add" && !self.is_last;
+        let (id, key) =
+            (next_id(), if is_chosen { counters::choose(&self.key, self.is_read) } else { self.key.clone() });
         let text = value::of(id, bytes);
         match self.kind {
+            _ if self.is_read => self.read(worker, connection, id, &key).await,
             "add" => {
                 let amount = i64::from(id.operation() % 9 + 1);
-                record(Fact::Add { id, key, amount });
-                settle(
-                    id,
-                    worker
-                        .change(json!({"op": "add", "key": self.key, "amount": amount}))
-                        .await
-                        .map(|()| true),
-                )
+                record(Fact::Add { id, key: key.clone(), amount });
+                let answer = worker.change(json!({"op": "add", "key": key, "amount": amount})).await;
+                counters::note(&key, &answer);
+                settle(id, answer.map(|()| true))
             }
             "insert" => {
                 // It replaces no value, so all must stay.
                 record(Fact::Write { id, key, value: value::digest(&text, bytes), over: Vec::new() });
-                settle(
-                    id,
-                    worker
-                        .change(json!({"op": "insert", "key": self.key, "value": text}))
-                        .await
-                        .map(|()| true),
-                )
-            }
-            "append" if self.is_read => {
-                let entries = entries(&worker.list("read", &key, false).await?, bytes);
-                record(Fact::Fetch { queue: key, replica: connection.endpoint.node.clone(), entries });
-                Ok(())
+                let answer = worker.change(json!({"op": "insert", "key": self.key, "value": text}));
+                settle(id, answer.await.map(|()| true))
             }
             "append" => {
                 record(Fact::Publish { id, queue: key });
@@ -176,6 +190,42 @@ impl Step {
             }
         }
     }
+
+    async fn read(
+        &self,
+        mut worker: Worker,
+        connection: &Connection,
+        id: Id,
+        key: &str,
+    ) -> Result<(), Trouble> {
+        let bytes = connection.settings.value_bytes;
+        record(Fact::Read { id, key: key.to_owned(), session: false });
+        match self.kind {
+            "add" => record(Fact::Sum { id, amount: worker.count(key, false).await? }),
+            "insert" => {
+                let members = worker.list("members", key, false).await?;
+                members.iter().for_each(|text| value::record_if_foreign(text, bytes));
+                record(Fact::Found {
+                    id,
+                    values: members.iter().map(|text| value::digest(text, bytes)).collect(),
+                });
+                if BTreeSet::from_iter(&members).len() < members.len() {
+                    let detail = format!("read {id} of `{key}` finds one twice");
+                    record(Fact::Check { name: "a set has each value once".to_owned(), ok: false, detail });
+                }
+            }
+            _ => {
+                let entries = entries(&worker.list("read", key, false).await?, bytes);
+                record(Fact::Fetch {
+                    queue: key.to_owned(),
+                    replica: connection.endpoint.node.clone(),
+                    entries,
+                });
+                record(Fact::Return { id, error: String::new() });
+            }
+        }
+        Ok(())
+    }
 }
 
 /// Reads `key`, and replaces the value that it has found. Returns whether it has.
@@ -188,8 +238,25 @@ async fn swap(mut worker: Worker, key: String, [read, id]: [Id; 2], bytes: usize
     await_beat().await;
     let text = value::of(id, bytes);
     let request = json!({"op": "cas", "key": key, "expected": found, "value": text});
-    record(Fact::CompareAndSet { id, key, expected, value: value::digest(&text, bytes) });
+    record(Fact::CompareAndSet { id, key: key.clone(), expected, value: value::digest(&text, bytes) });
+    let ended_before = SWAPS.with_borrow_mut(|all| {
+        let swaps = all.entry(key.clone()).or_default();
+        swaps.sent += 1;
+        swaps.ended
+    });
     let answer = worker.flag(request).await;
+    let has_value = SWAPS.with_borrow_mut(|all| {
+        let swaps = all.entry(key.clone()).or_default();
+        swaps.ended += u64::from(matches!(answer, Ok(_) | Err(Trouble::Unavailable(_))));
+        swaps.replaced.extend((answer == Ok(true)).then(|| found.clone()));
+        swaps.sent == ended_before + 1 && !swaps.replaced.contains(&found)
+    });
+    // After a fault the value may be lost, which the law `store` reports.
+    if answer == Ok(false) && has_value && sim::fault::begun().is_empty() {
+        let detail =
+            format!("`cas` {id} gives `false`, but `{key}` has the expected value, and nothing competes");
+        record(Fact::Check { name: "cas is false only for another value".to_owned(), ok: false, detail });
+    }
     settle(id, answer.clone()).and(answer)
 }
 
@@ -226,10 +293,12 @@ pub(super) async fn try_lease(connection: &Connection, key: &str) -> Result<(), 
     // It isn't the owner, so it may fail.
     let _ =
         rival.call(json!({"op": "unlock", "key": key, "owner": stranger}), "anything", |_| Some(())).await;
-    for (after, why) in [
-        (Duration::ZERO, "after an `unlock` by another owner"),
-        (LOCK_TRIED_AFTER, "before its time is over"),
-    ] {
+    for after in LOCK_TRIED_AFTER_MS.map(Duration::from_millis) {
+        if !after.is_zero() && asked.elapsed() > after {
+            continue;
+        }
+        let why =
+            if after.is_zero() { "after an `unlock` by another owner" } else { "before its time is over" };
         sleep_until(asked + after).await;
         if !rival.lock(key, &stranger, LOCK_LASTS).await? {
             continue;

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 /// The time for the nodes to start serving, for one request, and for a replica to show a write.
 const START: Duration = Duration::from_secs(60);
-const ANSWER: Duration = Duration::from_secs(10);
+pub(super) const ANSWER: Duration = Duration::from_secs(10);
 const LAG: Duration = Duration::from_secs(15);
 const PAUSE: Duration = Duration::from_millis(500);
 /// The operations that have a script.
@@ -78,11 +78,14 @@ fn script(operation: &str, round: u64, bytes: usize) -> Vec<Row> {
             swap(json!("one"), "two", true),
             read("get", &key, json!("two")),
         ],
-        "delete" => vec![
-            write("put", &key, "one"),
-            Row(json!({"op": "delete", "key": key}), Due::Done),
-            read("get", &key, Value::Null),
-        ],
+        "delete" => {
+            let delete = || Row(json!({"op": "delete", "key": key}), Due::Done);
+            let mut rows = vec![write("put", &key, "one"), delete()];
+            // A deleted key is as absent as a new one.
+            rows.extend([swap(Value::Null, "two", true), delete()].into_iter().filter(|_| offers("cas")));
+            rows.push(read("get", &key, Value::Null));
+            rows
+        }
         "add" => vec![add(2), add(3), read("count", "count", json!(0)), read("count", &key, json!(5))],
         "lock" => vec![
             lock("one", true),

@@ -2,12 +2,13 @@
 //!
 //! A process has one request at a time, so an adapter needs no threads. One that is late stays busy until it answers, or is replaced.
 
+use super::peers;
 use crate::settings::{Endpoint, Settings};
 use crate::{Trouble, lacks};
 use futures_util::future::join_all;
 use serde_json::{Map, Value, json};
 use sim::history::Fact;
-use sim::stack::Deployment;
+use sim::stack::{Deployment, prolong_drain};
 use sim::time::{Instant, sleep, timeout};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -40,6 +41,8 @@ struct Shared {
     nodes: BTreeMap<Endpoint, Vec<Process>>,
     offers: Vec<String>,
     writers: BTreeSet<Endpoint>,
+    /// By node, the number of its results.
+    results: BTreeMap<String, u64>,
     is_broken: bool,
 }
 
@@ -145,7 +148,13 @@ impl Process {
         })?;
         offers.retain(|word| word != "open");
         super::check_offers(&offers).map_err(|why| broken(&format!("offers {why}")))?;
-        SHARED.with_borrow_mut(|shared| shared.offers = offers);
+        offers.sort_unstable();
+        offers.dedup();
+        let before = SHARED.with_borrow_mut(|shared| std::mem::replace(&mut shared.offers, offers.clone()));
+        if !before.is_empty() && before != offers {
+            let [before, now] = [before, offers].map(|words| quoted(&words.join(" ")));
+            return Err(broken(&format!("offers {before} and then {now}: offer the same for each node")));
+        }
         self.state().is_open = true;
         Ok(())
     }
@@ -201,6 +210,33 @@ pub(super) fn offers(operation: &str) -> bool {
 
 pub(super) fn takes_writes(endpoint: &Endpoint) -> bool {
     SHARED.with_borrow(|shared| shared.writers.contains(endpoint))
+}
+
+/// Whether any node has confirmed the last write that it got.
+pub(crate) fn is_writable() -> bool {
+    SHARED.with_borrow(|shared| !shared.writers.is_empty())
+}
+
+/// `work`, unless it isn't over and `node` has given an adapter no result for the time `limit`. So slow answers have time for
+/// any number of keys, and that time doesn't count against the drain.
+pub(crate) async fn while_answering<T>(
+    node: &str,
+    limit: Duration,
+    work: impl Future<Output = T>,
+) -> Option<T> {
+    let results = || SHARED.with_borrow(|shared| shared.results.get(node).copied());
+    let mut work = std::pin::pin!(work);
+    loop {
+        let (before, begun) = (results(), Instant::now());
+        let done = timeout(limit, work.as_mut()).await.ok();
+        if results() == before {
+            return done;
+        }
+        prolong_drain(begun.elapsed());
+        if done.is_some() {
+            return done;
+        }
+    }
 }
 
 /// Ends the idle processes that may still have a lock. A lock may belong to a session, and last as long as that.
@@ -291,6 +327,8 @@ pub(super) struct Worker {
     process: Process,
     endpoint: Endpoint,
     has_refused: bool,
+    /// Whether it waits for the answer to a write.
+    is_writing: bool,
 }
 
 /// Waits for a process that has opened `endpoint`.
@@ -305,7 +343,7 @@ pub(super) async fn take(settings: &Settings, endpoint: &Endpoint) -> Result<Wor
         }
     };
     process.state().is_taken = true;
-    let mut worker = Worker { process, endpoint: endpoint.clone(), has_refused: false };
+    let mut worker = Worker { process, endpoint: endpoint.clone(), has_refused: false, is_writing: false };
     let is_open = worker.process.state().is_open;
     if !is_open {
         let hosts = Vec::from_iter(settings.targets.iter().map(|target| &target.node));
@@ -333,7 +371,9 @@ impl Worker {
         {
             sim::coverage::reach(kind.word);
         }
+        self.is_writing = ["put", "delete", "add", "insert", "append"].contains(&operation);
         let mut result = self.exchange(request.clone()).await;
+        self.note(&request, &result);
         if result.as_ref().is_ok_and(|result| super::shards::is_elsewhere(&self.endpoint, &request, result)) {
             let mut ordinary = request.clone();
             ordinary["local"] = json!(false);
@@ -387,18 +427,44 @@ impl Worker {
         self.has_refused
     }
 
-    /// Notes how its node has answered a write.
-    pub(super) fn note_write(&self, trouble: Option<&Trouble>) {
-        SHARED.with_borrow_mut(|shared| match trouble {
-            None => shared.writers.insert(self.endpoint.clone()),
-            Some(_) => shared.writers.remove(&self.endpoint),
-        });
+    /// Notes how its node has answered `request`.
+    fn note(&mut self, request: &Value, result: &Result<Value, Trouble>) {
+        let appends =
+            request["steps"].as_array().is_some_and(|all| all.iter().any(|step| step[0] == "append"));
+        let may_write = appends || request["op"] == "cas" || request["op"] == "lock";
+        match result {
+            Ok(result) if self.is_writing || may_write && !result.is_null() && *result != false => {
+                peers::note_write(&self.endpoint, true);
+            }
+            Err(Trouble::Unavailable(_)) if self.is_writing || may_write => {
+                peers::note_write(&self.endpoint, false)
+            }
+            _ => {}
+        }
+        self.end_write(result.is_ok());
+        if result.is_ok() {
+            SHARED.with_borrow_mut(|shared| {
+                *shared.results.entry(self.endpoint.node.clone()).or_default() += 1
+            });
+        }
+    }
+
+    fn end_write(&mut self, is_confirmed: bool) {
+        if std::mem::take(&mut self.is_writing) {
+            // A task may outlive the variables of its thread.
+            let _ = SHARED.try_with(|shared| match is_confirmed {
+                true => shared.borrow_mut().writers.insert(self.endpoint.clone()),
+                false => shared.borrow_mut().writers.remove(&self.endpoint),
+            });
+        }
     }
 }
 
 impl Drop for Worker {
     fn drop(&mut self) {
         self.process.state().is_taken = false;
+        // A leader that lets a write wait may return as a follower.
+        self.end_write(false);
     }
 }
 
