@@ -22,9 +22,9 @@ const BEAT_NS: u64 = 200_000_000;
 /// A lock is asked to last for this time, and is held for a part of it.
 pub(super) const LOCK_LASTS: Duration = Duration::from_secs(5);
 const LOCK_HELD: std::ops::Range<Duration> = Duration::from_millis(20)..Duration::from_secs(3);
-/// Another owner asks for the last lock of a run after these times, of which the earlier ones are for slow answers. Clocks may
+/// Another owner asks for the last lock of a run after these times, or earlier if its answers are slow. Clocks may
 /// differ, so the lock needn't last beyond the second constant.
-const LOCK_TRIED_AFTER_MS: [u64; 5] = [0, 3000, 3500, 4000, 4500];
+const LOCK_TRIED_AFTER_MS: [u64; 3] = [0, 3000, 4500];
 const LOCK_SURE_FOR: Duration = Duration::from_millis(4900);
 /// The kinds whose keys only grow. One of this many of their requests is a read.
 const GROWING: [&str; 3] = ["add", "insert", "append"];
@@ -293,14 +293,18 @@ pub(super) async fn try_lease(connection: &Connection, key: &str) -> Result<(), 
     // It isn't the owner, so it may fail.
     let _ =
         rival.call(json!({"op": "unlock", "key": key, "owner": stranger}), "anything", |_| Some(())).await;
+    let mut took = Duration::ZERO;
     for after in LOCK_TRIED_AFTER_MS.map(Duration::from_millis) {
+        let after = after.min(LOCK_SURE_FOR.saturating_sub(took + took / 10));
         if !after.is_zero() && asked.elapsed() > after {
             continue;
         }
         let why =
             if after.is_zero() { "after an `unlock` by another owner" } else { "before its time is over" };
         sleep_until(asked + after).await;
+        let sent = Instant::now();
         if !rival.lock(key, &stranger, LOCK_LASTS).await? {
+            took = sent.elapsed();
             continue;
         }
         if asked.elapsed() > LOCK_SURE_FOR {
