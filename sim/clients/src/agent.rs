@@ -213,6 +213,9 @@ async fn has_drained(id: Id, settings: Settings) -> bool {
         let agreement = agree(&settings, is_spent).await;
         // A silent replica takes seconds to ask, and the drain may end before the next round does.
         let is_late = is_late || settings.is_spread && begun.elapsed() > settings.converge;
+        // A round is dear if each write has left a key, or if a program makes each read.
+        let pause =
+            if settings.writes_per_key > 0 || is_adapter { PAUSE.max(begun.elapsed() / 2) } else { PAUSE };
         match agreement {
             _ if adapter::is_broken() => return true,
             Ok(true) if is_spent || adapter::lacking_copy().is_none() => {
@@ -225,6 +228,8 @@ async fn has_drained(id: Id, settings: Settings) -> bool {
             }
             Ok(_) => {
                 if is_adapter {
+                    // The drain must not end in a long pause, before the difference is recorded.
+                    sim::stack::prolong_drain(pause);
                     adapter::learn_shards(&settings).await;
                 }
                 // The time that an adapter's reads take isn't the replicas' lag.
@@ -236,9 +241,6 @@ async fn has_drained(id: Id, settings: Settings) -> bool {
             }
             Err(_) => {}
         }
-        // A round is dear if each write has left a key, or if a program makes each read.
-        let pause =
-            if settings.writes_per_key > 0 || is_adapter { PAUSE.max(begun.elapsed() / 2) } else { PAUSE };
         sleep(if is_spent { PAUSE } else { patience.pause(pause) }).await;
     }
 }

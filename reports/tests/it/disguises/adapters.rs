@@ -60,10 +60,11 @@ fn compose(bug: &str, offers: &str, disguises: &[&str]) -> String {
                 "DISGUISES": disguises.join(" "),
             }},
         },
-        // A replica of Redis needs a minute to notice that its primary has lost power.
-        "x-hogwash": {"client": "adapter", "adapter": adapter, "port": port, "converge": "90s"},
+        "x-hogwash": {"client": "adapter", "adapter": adapter, "port": port},
     });
     if has("replica") {
+        // A replica of Redis needs a minute to notice that its primary has lost power.
+        file["x-hogwash"]["converge"] = json!("90s");
         file["services"][copy] =
             json!({"image": "redis", "command": redis(&format!("--replicaof {db} {port}"))});
     }
