@@ -203,11 +203,8 @@ fn each_wrong_operation_of_an_adapter_breaks_its_law() {
     ] {
         let said = adapted(offers, bug, &["run"]);
         assert_says(&said, 1, &[&format!(" {law} ")]);
-        assert!(
-            ["story", law].iter().any(|first| said.1.contains(&format!("seed 0 {first} "))),
-            "{}",
-            said.1
-        );
+        let first = said.1.split_once("seed 0").and_then(|(_, rest)| rest.split_whitespace().next());
+        assert!(first == Some("story") || first == Some(law), "{}", said.1);
     }
 }
 
