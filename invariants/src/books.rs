@@ -74,6 +74,8 @@ pub enum Subject {
     },
     /// The messages of a topic, or with an empty name, some whose topic isn't known.
     Topic(String),
+    /// A command of a harness, by its template and file.
+    Command(String),
 }
 
 /// What became of a [`Subject`].
@@ -116,6 +118,12 @@ pub enum Reason {
     Uncounted,
     /// The judge of messages can't follow the topic, for this reason.
     Unfollowed(String),
+    /// No fault kills the program, since it counts as a driver of a harness, but it is a server.
+    TakenForDriver,
+    /// The command has failed after a kill of its own container, and hasn't ended well since.
+    Unsettled,
+    /// The command doesn't end after the faults, and so nothing has checked the run.
+    Hangs,
 }
 
 impl Books {
@@ -142,7 +150,7 @@ impl Books {
         self
     }
 
-    /// All entries: programs, links, places and then topics.
+    /// All entries: programs, links, places, topics and then commands.
     pub fn entries(&self) -> impl Iterator<Item = &Entry> {
         self.entries.iter()
     }

@@ -118,6 +118,11 @@ pub trait Invariant: Send {
         None
     }
 
+    /// What it can't judge, although that may be broken. Unlike an undecided run, this leaves the whole batch without a pass.
+    fn gaps(&self) -> Vec<(books::Subject, books::Reason)> {
+        Vec::new()
+    }
+
     /// Ends the history and returns the result.
     fn finish(self: Box<Self>) -> Outcome;
 }

@@ -1,6 +1,7 @@
 //! Checks all laws on one history, during the run or afterwards.
 
 use crate::accepted::Accepted;
+use crate::books::{Accountant, Books};
 use crate::bounds::Damage;
 use crate::run_error::RunErrors;
 use crate::{Finding, Invariant, Law, Outcome, Verdict, laws_of, recovers};
@@ -60,6 +61,12 @@ impl Watch {
     /// Why the run says nothing about the system from some time on, such as a limit of hogwash.
     pub fn error(&self) -> Option<&str> {
         self.errors.first.as_ref().map(|(_, reason)| reason.as_str())
+    }
+
+    /// The books that `accountant` has for `plan`, with the [gaps](Invariant::gaps) of the laws.
+    pub fn books(&self, accountant: &Accountant, plan: &Plan) -> Books {
+        let laws = self.laws.iter().filter(|_| self.ended);
+        accountant.books(plan).with(laws.flat_map(|(_, invariant)| invariant.gaps()), plan)
     }
 
     /// Each law's finding, in the order of [`laws_of`]. If the run was cut off (no [`Fact::End`]), no law can

@@ -313,7 +313,7 @@ impl Watching {
         let (outage, error) = (judge.requests.longest_outage(), judge.watch.error().map(str::to_owned));
         let why = judge.obstacles.why(plan);
         let mut coverage = Coverage { assertions: judge.reached.counts.clone(), ..outcome.coverage.clone() };
-        let books = judge.accountant.books(plan);
+        let books = judge.watch.books(&judge.accountant, plan);
         let mut laws = judge.finish(plan);
         if let Some(names) = statics::mark(&mut coverage) {
             laws.iter_mut().for_each(|law| law.doubt(&names));

@@ -94,6 +94,19 @@ impl Accountant {
     }
 }
 
+impl Books {
+    /// The same with further `gaps` of a run of `plan`.
+    pub(crate) fn with(mut self, gaps: impl Iterator<Item = (Subject, Reason)>, plan: &Plan) -> Self {
+        for (subject, reason) in gaps {
+            let is_accepted = Accepted::of(plan).has(UNJUDGED, &subject.to_string());
+            let standing = if is_accepted { Standing::Accepted } else { Standing::NotJudged(reason) };
+            self.entries.insert(Entry { subject, standing });
+            self.accepted.extend(accepted::lines_of(plan).map(str::to_owned));
+        }
+        self
+    }
+}
+
 struct Audit<'a> {
     evidence: &'a Accountant,
     plan: &'a Plan,
@@ -158,6 +171,8 @@ impl<'a> Audit<'a> {
         let (is_reached, work) = (self.reached.contains(&*role.name), self.system.workload.work);
         if role.kind.value == Kind::Job || self.map.programs.get(&role.name) == Some(&Life::Job) {
             return if is_reached { Standing::Judged } else { Standing::NoWork };
+        } else if self.is_spared_server(role) {
+            return Standing::NotJudged(Reason::TakenForDriver);
         } else if role.kind.value != Kind::Server || self.is_driven() {
             return Standing::Judged;
         } else if self.evidence.only_reads && self.is_front(role) && self.may_keep_something() {
@@ -176,6 +191,22 @@ impl<'a> Audit<'a> {
             _ if self.map.is_aimed => Standing::Accepted,
             _ => Standing::NotJudged(Reason::BesideStores(self.targets().map(str::to_owned).collect())),
         }
+    }
+
+    /// Whether faults spare it as a driver of a harness, although it serves other drivers, or does nothing but serve.
+    fn is_spared_server(&self, role: &Role) -> bool {
+        let is_driver =
+            |name: &str| self.system.role(name).is_some_and(|role| role.kind.value == Kind::Client);
+        let is_served = |link: &Link| {
+            link.to == role.name
+                && link.from != role.name
+                && link.traffic != Traffic::Idle
+                && (is_driver(&link.from) || self.map.links_of(&role.name).next().is_none())
+        };
+        self.system.workload.work == Work::Harness
+            && is_driver(&role.name)
+            && self.setting(&role.name, "exempt").is_empty()
+            && self.map.links.iter().any(is_served)
     }
 
     /// Whether it is a program of the team. A known product only keeps or passes on the work of those.

@@ -145,3 +145,17 @@ fn an_accepted_topic_covers_its_consumer() {
     };
     assert_eq!(["", "unjudged clicks"].map(of), [2, 0]);
 }
+
+#[test]
+fn a_driver_of_a_harness_that_serves_is_a_gap() {
+    let of = |links: &[(&str, &str)], exempt| {
+        let links = Value::from_iter(links.iter().map(|(from, to)| link(from, to, "http", "writes")));
+        let map = json!({"programs": {"db": "runs", "app": "runs", "test": "runs"}, "links": links});
+        let kinds = [("app.kind", "client"), ("test.kind", "client"), ("app.exempt", exempt)];
+        gaps(&plan(map, &[&kinds[..], &[("workload.client", "harness")]].concat()), &[])
+    };
+    let (served, gap) = ([("test", "app"), ("app", "db")], [("app".to_owned(), Reason::TakenForDriver)]);
+    assert_eq!([of(&served, ""), of(&[("db", "app")], "")], [gap.clone(), gap]);
+    // A server may call a driver back.
+    assert_eq!([of(&served, "kill"), of(&[("app", "db"), ("db", "app")], "")], [[], []]);
+}

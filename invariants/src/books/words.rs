@@ -60,6 +60,15 @@ impl Reason {
             Self::NoEffect => {
                 "let only the consumers of one topic write there, and keep each message's ID in a column or key"
             }
+            Self::TakenForDriver => {
+                "give it `kind: server` in its `x-hogwash`, or `exempt: kill` if it belongs to the test"
+            }
+            Self::Unsettled => {
+                "let the command report damage to the system's data as an assertion, and cope with damage to its own files"
+            }
+            Self::Hangs => {
+                "replay the run to see what it waits for. Give its requests timeouts, raise `finish-within`, or add an `eventually_` command"
+            }
             Self::Uncounted => {
                 "write the same number of entries for each message, or one for each item of a list in it"
             }
@@ -85,6 +94,9 @@ impl fmt::Display for Reason {
                 "messages leave their values there, but no flow counts them, so a lost or doubled one wouldn't show",
             ),
             Self::Uncounted => f.write_str("the number of entries for a message varies, so a doubled one wouldn't show"),
+            Self::TakenForDriver => f.write_str("it serves requests, but counts as a driver, so no fault kills or pauses it"),
+            Self::Unsettled => f.write_str("it hasn't ended well since a kill of its container, which may have harmed the system"),
+            Self::Hangs => f.write_str("it doesn't end after the faults, which may be a deadlock"),
             Self::Unfollowed(why) => f.write_str(why),
         }
     }
@@ -94,9 +106,10 @@ impl fmt::Display for Subject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Topic(topic) if topic.is_empty() => f.write_str("unread messages"),
-            Self::Program(name) | Self::Topic(name) | Self::Place { sort: Sort::Topic, name, .. } => {
-                f.write_str(name)
-            }
+            Self::Program(name)
+            | Self::Topic(name)
+            | Self::Command(name)
+            | Self::Place { sort: Sort::Topic, name, .. } => f.write_str(name),
             Self::Link { from, to, port } => write!(f, "{from} -> {to}:{port}"),
             Self::Place { store, sort: Sort::Data, name, .. } => write!(f, "{store}.{name}"),
             Self::Place { store, name, .. } => write!(f, "{name} at {store}"),

@@ -3,6 +3,7 @@
 mod assertions;
 mod doubts;
 
+use crate::books::{Reason, Subject};
 use crate::names::Names;
 use crate::verdict::Violations;
 use crate::{Invariant, Law, Outcome};
@@ -79,6 +80,10 @@ impl Invariant for Checks {
 
     fn remark(&self) -> Option<String> {
         self.assertions.remark()
+    }
+
+    fn gaps(&self) -> Vec<(Subject, Reason)> {
+        self.assertions.gaps()
     }
 
     fn finish(self: Box<Self>) -> Outcome {

@@ -10,7 +10,10 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     let (Some(map), books) = (Map::of(&run.plan.settings), &run.summary.books) else { return found };
     let is_accepted = |entry: &&Entry| {
         entry.standing == Standing::Accepted
-            && matches!(entry.subject, books::Subject::Program(_) | books::Subject::Topic(_))
+            && matches!(
+                entry.subject,
+                books::Subject::Program(_) | books::Subject::Topic(_) | books::Subject::Command(_)
+            )
     };
     let accepted = Vec::from_iter(books.entries().filter(is_accepted).map(|entry| entry.subject.to_string()));
     if !accepted.is_empty() {
@@ -44,6 +47,7 @@ fn described(map: &Map, subject: &books::Subject) -> String {
             let verb = if matches!(sort, Sort::Topic | Sort::Calls) { "sends" } else { "writes" };
             places.next().map(|place| format!("{writer} {verb} {}", place.holds)).unwrap_or_default()
         }
+        books::Subject::Command(_) => "a command".to_owned(),
         _ => "messages".to_owned(),
     }
 }

@@ -3,6 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "tests write files of the machine")]
 
 mod adapters;
+mod harnesses;
 mod suites;
 
 use crate::survive::is_missing;

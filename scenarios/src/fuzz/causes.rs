@@ -108,7 +108,8 @@ impl Causes {
                     return;
                 }
                 let fingerprints = broken.iter().map(|one| one.fingerprint.clone()).collect();
-                let first = in_order(summary).into_iter().next().filter(|_| run.strike.is_some());
+                let first =
+                    in_order(summary, &BTreeSet::new()).into_iter().next().filter(|_| run.strike.is_some());
                 (
                     Signature::Broken(fingerprints, first.map(|first| first.fingerprint)),
                     broken,
@@ -162,10 +163,10 @@ pub(super) fn unexpected(summary: &RunSummary) -> Vec<Broken> {
     summary.violations.iter().filter(is_unexpected).map(brief).collect()
 }
 
-/// The same with the first one first, but for those that any bug causes.
-pub(super) fn in_order(summary: &RunSummary) -> Vec<Broken> {
+/// The same with the first one first, but for those that any bug causes, and the fingerprints that show `alone`, without faults.
+pub(super) fn in_order(summary: &RunSummary, alone: &BTreeSet<String>) -> Vec<Broken> {
     let mut broken = unexpected(summary);
-    broken.sort_by_key(|one| (is_symptom(one), one.at_ns));
+    broken.sort_by_key(|one| (alone.contains(&one.fingerprint), is_symptom(one), one.at_ns));
     broken
 }
 
@@ -206,11 +207,18 @@ fn groups(all: BTreeMap<Signature, Seen>) -> Vec<Group> {
     let mut all: Vec<(Signature, Seen)> = all.into_iter().collect();
     all.sort_by_key(|(_, seen)| (seen.broken.iter().all(is_symptom), seen.faults.len(), seen.broken.len()));
     let mut groups: Vec<Group> = Vec::new();
+    let without_faults =
+        all.iter().filter(|(_, seen)| seen.faults.is_empty()).flat_map(|(_, seen)| &seen.broken);
+    let alone = BTreeSet::from_iter(without_faults.map(|one| one.fingerprint.clone()));
     for (signature, seen) in all {
         let mut own: BTreeSet<String> =
             seen.broken.iter().filter(|one| !is_symptom(one)).map(|one| one.fingerprint.clone()).collect();
         if let Signature::Broken(_, Some(first)) = &signature {
-            own.retain(|fingerprint| fingerprint == first);
+            // What shows without faults comes first in each run, and would hide what those add.
+            let added =
+                seen.broken.iter().filter(|one| !is_symptom(one) && !alone.contains(&one.fingerprint));
+            let added = added.min_by_key(|one| one.at_ns).filter(|_| alone.contains(first));
+            own.retain(|fingerprint| fingerprint == added.map_or(first, |one| &one.fingerprint));
         }
         let is_crowded = seen.faults.len() > TELLING_FAULTS_MAX;
         let has_cause = |group: &Group| match &signature {

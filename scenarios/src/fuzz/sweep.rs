@@ -69,6 +69,7 @@ use shards::Dealer;
 use sim::fault::Fault;
 use sim::plan::Plan;
 use sim::stack::Stack;
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, Instant};
@@ -134,6 +135,7 @@ pub fn sweep(
                 begun: Instant::now(),
                 fills: campaign.deadline.is_some() && round + 1 == batch.seeds,
                 cap: OnceLock::new(),
+                alone: Mutex::default(),
                 is_over: &is_over,
                 journal,
                 rotation: Mutex::default(),
@@ -174,6 +176,8 @@ struct Sweep<'a> {
     /// What its dense runs draw, and the CPU time that each may take.
     given: Given<'a>,
     cap: OnceLock<Duration>,
+    /// The fingerprints of the violations that show without a strike.
+    alone: Mutex<BTreeSet<String>>,
     begun: Instant,
     /// Whether dense runs go on after all other strikes, until the time is up.
     fills: bool,
@@ -358,7 +362,8 @@ impl Sweep<'_> {
 
     fn tell_failure(&self, result: &RunResult) {
         if let RunResult::Ended(summary) = result {
-            causes::in_order(summary).iter().take(1).for_each(|first| self.tell(&Notice::Failed(first)));
+            let broken = causes::in_order(summary, &lock(&self.alone));
+            broken.iter().take(1).for_each(|first| self.tell(&Notice::Failed(first)));
         }
     }
 
@@ -398,6 +403,7 @@ impl Sweep<'_> {
             self.tell_failure(&made.result);
             run.strike = Some(Struck { faults: Vec::new(), missed: false, plan: self.write(plan, &run) });
         }
+        *lock(&self.alone) = blame::ways(&made.result);
         self.report_alone(plan, made.entry(*runs, run));
         *runs += 1;
         Ok(true)
@@ -524,7 +530,7 @@ impl Sweep<'_> {
         Ok(JobResult::Struck(Box::new(self.report(&plan, entry)), blamed))
     }
 
-    /// Reports a run without a strike, which ends the sweep.
+    /// Reports a run without a strike, which has failed.
     fn report_alone(&self, plan: &Plan, entry: Entry) {
         let (key, blamed) = (store::plan_digest(plan), Blamed::new(&entry.result, &[], Family::Outage));
         let outcome = JobResult::Struck(Box::new(self.report(plan, entry)), blamed);

@@ -7,7 +7,6 @@ mod throttle;
 
 pub(crate) use composer::{client, drained};
 pub(crate) use sdk::{await_setup, hear};
-pub(crate) use templates::find as commands;
 
 use crate::{End, Program, Refusal};
 use sim::description::{KIND, Work, Workload};
@@ -86,8 +85,9 @@ pub(crate) fn check(
     if !is_used(deployment) {
         return Ok(());
     }
-    let (commands, wanted) = (commands(deployment, program)?, deployment.setting(TEMPLATE));
-    let names = templates::names(&commands);
+    let programs = Vec::from_iter(deployment.nodes.iter().map(program));
+    let commands = templates::find(deployment, &programs, templates::Moment::BeforeStart)?;
+    let (names, wanted) = (templates::names(&commands), deployment.setting(TEMPLATE));
     if wanted.is_empty() || names.contains(&wanted) {
         return Ok(());
     }

@@ -287,8 +287,9 @@ impl<S: Stack> Stack for Hosting<S> {
         }
         if harness::is_used(&client.deployment) {
             let program = |node: &NodePlan| self.keys(&client.deployment, node).program(Extent::Whole)?.ok();
-            let commands = (client.index == 0).then(|| harness::commands(&client.deployment, program).ok());
-            return Box::pin(harness::client(client, commands.flatten().unwrap_or_default()));
+            let programs =
+                client.deployment.nodes.iter().filter(|_| client.index == 0).map(program).collect();
+            return Box::pin(harness::client(client, programs));
         }
         if let Some(rehearsing) = crate::fleet::rehearsal(self, &client.deployment) {
             return rehearsing;

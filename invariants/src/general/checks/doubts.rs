@@ -35,6 +35,8 @@ pub(super) struct Doubts {
     hit: BTreeMap<NodeIndex, Hit>,
     /// By node, what may have damaged the files in which its commands keep their books.
     damage: BTreeMap<NodeIndex, String>,
+    /// The nodes whose disks have failed, after which even a sound program may refuse its files.
+    spoiled: BTreeSet<NodeIndex>,
     /// By node and command.
     open: BTreeMap<(NodeIndex, String), Doubt>,
     /// By command, its first failure that is excused.
@@ -75,6 +77,7 @@ impl Doubts {
             kinds: plan.faults.iter().map(kind).collect(),
             hit: BTreeMap::new(),
             damage: BTreeMap::new(),
+            spoiled: BTreeSet::new(),
             open: BTreeMap::new(),
             warnings: BTreeMap::new(),
             healed_ns: None,
@@ -91,6 +94,7 @@ impl Doubts {
                     hit.active.insert(*fault);
                     hit.working.clear();
                     if is_of_disk {
+                        self.spoiled.insert(*node);
                         self.damage.insert(*node, format!("the `{kind}` may have damaged its files"));
                     }
                 }
@@ -109,6 +113,7 @@ impl Doubts {
                 }
             }
             Fact::DiskLoss { unsynced_bytes, synced } if *unsynced_bytes > 0 || *synced => {
+                self.spoiled.extend(synced.then_some(event.node));
                 self.damage.insert(event.node, "its container has lost data that may be its own".to_owned());
             }
             Fact::Healed {} => self.healed_ns = Some(event.at_ns),
@@ -166,6 +171,11 @@ impl Doubts {
             }
         }
         None
+    }
+
+    /// The commands whose failure is still doubtful, although no disk has failed under them.
+    pub(super) fn unsettled(&self) -> impl Iterator<Item = &String> {
+        self.open.keys().filter(|(node, _)| !self.spoiled.contains(node)).map(|(_, name)| name)
     }
 
     /// Why the run is undecided, if a failure is still doubtful at its end.

@@ -214,11 +214,12 @@ impl Sweep<'_> {
             *measured =
                 (measured.0 + strike.work(system), measured.1 + Duration::from_nanos(summary.wall_ns));
         }
+        let alone = lock(&self.alone).clone();
         let dense = dense.as_mut().filter(|_| strike.family == Family::Dense);
-        if let Some(avoided) = dense.and_then(|dense| dense.note(system, &strike, entry)) {
+        if let Some(avoided) = dense.and_then(|dense| dense.note(system, &strike, entry, &alone)) {
             self.tell(&Notice::Avoids(&avoided));
         }
-        queue.struck(&strike, blamed.family, entry);
+        queue.struck(&strike, blamed.family, entry, &alone);
         let has_failed = entry.result.has_failed();
         if system.is_cluster && has_failed && strike.family != Family::Dense {
             known.push(blamed);

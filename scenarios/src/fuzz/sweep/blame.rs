@@ -72,7 +72,7 @@ impl Blamed {
 }
 
 /// The fingerprints of a run's unexpected violations.
-fn ways(result: &RunResult) -> BTreeSet<String> {
+pub(super) fn ways(result: &RunResult) -> BTreeSet<String> {
     let RunResult::Ended(summary) = result else { return BTreeSet::new() };
     causes::unexpected(summary).into_iter().map(|one| one.fingerprint).collect()
 }

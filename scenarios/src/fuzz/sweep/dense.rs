@@ -304,8 +304,15 @@ impl<'a> Dense<'a> {
         self.avoids(&Ingredient::SharedFault(kind.word().to_owned()))
     }
 
-    /// Notes the run of `strike`. Returns what is left out from now on, if that is news.
-    pub(super) fn note(&mut self, system: &System, strike: &Strike, entry: &Entry) -> Option<Avoided> {
+    /// Notes the run of `strike`. Returns what is left out from now on, if that is news. No fault is to blame for the fingerprints
+    /// that show `alone`.
+    pub(super) fn note(
+        &mut self,
+        system: &System,
+        strike: &Strike,
+        entry: &Entry,
+        alone: &BTreeSet<String>,
+    ) -> Option<Avoided> {
         let aimed = self.aimed.remove(&strike.number).unwrap_or_default();
         let RunResult::Ended(summary) = &entry.result else { return None };
         let plan = strike.plan(system);
@@ -315,7 +322,8 @@ impl<'a> Dense<'a> {
             self.aims.note(&entry.steps, hit.map(|(_, aim)| aim));
         }
         let added = added.iter();
-        let broken = causes::in_order(summary);
+        let mut broken = causes::in_order(summary, alone);
+        broken.retain(|one| !alone.contains(&one.fingerprint));
         let until_ns = broken.first().map_or(u64::MAX, |first| first.at_ns);
         let faults =
             added.filter(|fault| fault.start_ns <= until_ns && entry.faults.happened.contains(&fault.name));

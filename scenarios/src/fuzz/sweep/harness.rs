@@ -4,7 +4,7 @@ use super::agenda::Agenda;
 use super::census::Census;
 use super::queue::Queue;
 use super::system::{System, on};
-use super::{State, Sweep, Swept, blame};
+use super::{State, Sweep, Swept, blame, lock};
 use crate::error::ScenarioError;
 use crate::fuzz::RunResult;
 use crate::partitions::Cluster;
@@ -51,7 +51,7 @@ impl Sweep<'_> {
         result: &RunResult,
     ) -> Result<Option<String>, ScenarioError> {
         let is_silent = matches!(result, RunResult::Ended(summary) if summary.shows_nothing().is_some());
-        if !system.is_harness() || !result.has_failed() || is_silent {
+        if !system.is_harness() || blame::ways(result).is_subset(&lock(&self.alone)) || is_silent {
             return Ok(None);
         }
         let kills = without_disks(plan);

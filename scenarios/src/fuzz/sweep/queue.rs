@@ -181,8 +181,14 @@ impl Queue {
         }
     }
 
-    /// Counts the run of `strike` under the `family` of the faults that it needs.
-    pub(super) fn struck(&mut self, strike: &Strike, family: Family, entry: &Entry) {
+    /// Counts the run of `strike` under the `family` of the faults that it needs. The fingerprints that show `alone` are no finds.
+    pub(super) fn struck(
+        &mut self,
+        strike: &Strike,
+        family: Family,
+        entry: &Entry,
+        alone: &BTreeSet<String>,
+    ) {
         let has_failed = entry.result.has_failed();
         // The first run of a prolonged strike is counted already.
         let new = u64::from(!strike.is_prolonged());
@@ -220,8 +226,9 @@ impl Queue {
         let RunResult::Ended(summary) = &entry.result else { return };
         let mut new = causes::unexpected(summary);
         if family == Family::Dense {
-            new = causes::in_order(summary).into_iter().take(1).collect();
+            new = causes::in_order(summary, alone).into_iter().take(1).collect();
         }
+        new.retain(|one| !alone.contains(&one.fingerprint));
         let mut reworded = new.clone();
         reworded.retain(|one| is_new_detail(&mut self.details, one));
         new.retain(|one| lane.known.insert(one.fingerprint.clone()));

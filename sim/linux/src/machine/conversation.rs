@@ -31,7 +31,7 @@ thread_local! {
 }
 
 /// Runs `command` among the processes of the program, with its environment and user. `input` gives what it reads, and `None` at
-/// the end of that. `hear` gets each line that it prints. Dropping the future kills it with its process group.
+/// the end of that. `hear` gets each line that it prints. Dropping the future kills it with its process group and descendants.
 ///
 /// # Errors
 /// If no program runs, or the command can't start.
@@ -81,7 +81,7 @@ pub fn converse(
     })
 }
 
-/// Kills a process group when it is dropped.
+/// Kills a process group when it is dropped, and what that has started in other groups, as `timeout` does.
 struct Group {
     host: Rc<Host>,
     number: Option<i32>,
@@ -92,7 +92,15 @@ impl Drop for Group {
         // The node itself may be ending, with all its tasks.
         if sim::control::current().and_then(sim::control::process).is_some() && !self.host.is_over() {
             let all = Vec::from_iter(self.host.processes.borrow().values().cloned());
-            let members = all.iter().filter(|one| Some(one.group.get()) == self.number && !one.is_over());
+            let mut groups = Vec::from_iter(self.number);
+            while let Some(child) = all.iter().find(|one| {
+                let parent = self.host.process(one.parent.get());
+                !groups.contains(&one.group.get())
+                    && parent.is_some_and(|parent| groups.contains(&parent.group.get()))
+            }) {
+                groups.push(child.group.get());
+            }
+            let members = all.iter().filter(|one| groups.contains(&one.group.get()) && !one.is_over());
             members.for_each(|process| process.signal(libc::SIGKILL));
         }
     }

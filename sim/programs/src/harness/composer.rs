@@ -6,14 +6,17 @@
 //! If no command has begun, or kills have ended all of them and no last one can run, one more runs without faults, unless the
 //! template has only a singleton. So that even short commands overlap, hogwash starts many parallel drivers and `anytime_`
 //! commands together, and holds their threads for up to 1 ms after some system calls.
-//!
-//! A doubtful command runs again after 5 s, and then after growing pauses within `finish-within`.
+
+mod ending;
+
+pub(crate) use ending::drained;
 
 use super::templates::{self, Command, Kind};
 use super::{EXEMPT, FINISH_WITHIN, TEMPLATE, await_setup, sdk, throttle};
-use crate::{End, Line, facts};
+use crate::{End, Line, Program, facts};
 use sim::control::{self, AbortHandle};
 use sim::description::{KIND, Workload};
+use sim::duration_text::readable;
 use sim::history::{Fact, NodeIndex};
 use sim::rng::Stream;
 use sim::stack::{Client, Deployment, Operation};
@@ -33,12 +36,6 @@ const ANYTIME_MOST: usize = 2;
 /// The share of commands that wait for the next multiple of this time, and so start together. Computing is free, so most commands
 /// are over within milliseconds, and would never meet another by chance.
 const GATHERED: (f64, Duration) = (0.6, Duration::from_secs(2));
-/// How long a harness without templates goes on after the faults.
-const CALM: Duration = Duration::from_secs(10);
-/// How long the last command waits after a restart. Harnesses that never meet a kill don't expect a server that is still starting.
-const RESTART: Duration = Duration::from_secs(5);
-/// The pause before each further try of a command that has failed grows by this factor.
-const BACKOFF: u32 = 3;
 /// The number of a failed command's last lines that explain it.
 const LINES_MOST: usize = 8;
 
@@ -50,11 +47,17 @@ struct Run {
     /// The command that checks in the end, and the one in its place if another was killed.
     last: [Option<Command>; 2],
     has_template: bool,
+    has_singleton: bool,
+    /// Whether it lets work end that it would otherwise cut short.
+    is_patient: bool,
     is_driving: bool,
     is_serial_waiting: bool,
     is_given_up: bool,
     started: u32,
-    running: BTreeMap<u32, (Kind, AbortHandle)>,
+    running: BTreeMap<u32, (Command, AbortHandle)>,
+    /// The nodes on which a command has begun, and by node and name, the commands that have ended well.
+    used: BTreeSet<NodeIndex>,
+    worked: BTreeSet<(NodeIndex, String)>,
     /// How long the command took that has ended last.
     last_length: Duration,
     /// A command that hasn't ended by itself.
@@ -76,6 +79,10 @@ impl Run {
     /// The command that runs after the faults if there is nothing else to judge: a driver, if one can be repeated.
     fn spare(&self) -> Option<&Command> {
         self.repeated.iter().min_by_key(|command| command.kind == Kind::Anytime)
+    }
+
+    fn has_worked(&self, command: &Command) -> bool {
+        self.worked.contains(&(command.node, command.name.clone()))
     }
 }
 
@@ -99,16 +106,16 @@ pub(super) fn note_restart() {
 
 /// The number of running commands of these `kinds`.
 fn running(kinds: &[Kind]) -> usize {
-    with(|run| run.running.values().filter(|(kind, _)| kinds.contains(kind)).count()).unwrap_or(0)
+    with(|run| run.running.values().filter(|(one, _)| kinds.contains(&one.kind)).count()).unwrap_or(0)
 }
 
 const DRIVERS: [Kind; 3] = [Kind::Parallel, Kind::Serial, Kind::Singleton];
 const WITH_FAULTS: [Kind; 4] = [Kind::Parallel, Kind::Serial, Kind::Singleton, Kind::Anytime];
 
-/// Starts a command at each of the client's requests. The first client also leads the run, and gets all `commands`.
-pub(crate) async fn client(client: Client, commands: Vec<Command>) {
+/// Starts a command at each of the client's requests. The first client also leads the run, and gets the `programs` of all nodes.
+pub(crate) async fn client(client: Client, programs: Vec<Option<Program>>) {
     let leading = (client.index == 0 && with(|_| ()).is_none())
-        .then(|| spawn(lead(client.deployment.clone(), commands)));
+        .then(|| spawn(lead(client.deployment.clone(), programs)));
     for operation in client.operations {
         let at = Instant::from_nanos(operation.at_ns);
         while Instant::now() < at && !fault::are_over() {
@@ -147,7 +154,7 @@ async fn request(operation: Operation) {
         _ => return,
     }
     if with(|run| run.is_driving) == Some(true) && is_up(command.node) {
-        execute(command).await;
+        execute(command, None).await;
     }
 }
 
@@ -196,13 +203,15 @@ fn draw(all: &[Command], wanted: &str, rng: &mut Stream) -> (Run, String, [Optio
         // Only one runs, since each may destroy what another would check.
         last: [one_of(&[Kind::Finally, Kind::Eventually]), one_of(&[Kind::Eventually])],
         has_template: !template.is_empty(),
+        has_singleton: singleton.is_some(),
+        is_patient: rng.chance(0.5),
         ..Run::default()
     };
     (run, template.to_owned(), [first, singleton])
 }
 
 /// The run from the setup until the faults end.
-async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
+async fn lead(deployment: Arc<Deployment>, programs: Vec<Option<Program>>) {
     if !await_setup().await {
         return give_up(
             "no program has reported `setup_complete`, so no command and no fault began; \
@@ -210,6 +219,11 @@ async fn lead(deployment: Arc<Deployment>, commands: Vec<Command>) {
                 .to_owned(),
         );
     }
+    // An entry point may have put further commands in place.
+    let commands = match templates::find(&deployment, &programs, templates::Moment::AfterSetup) {
+        Ok(commands) => commands,
+        Err(error) => return give_up(error.to_string()),
+    };
     let seed = deployment.plan().map_or(0, sim::plan::Plan::workload_seed);
     (0..)
         .zip(&deployment.nodes)
@@ -262,8 +276,9 @@ async fn drive(deployment: &Deployment, singleton: Option<Command>, seed: u64) {
     if singleton.is_some() && !length.is_zero() {
         length = Stream::fixed(seed, "harness/length").duration(length / 3..length);
     }
-    let singleton = singleton
-        .map(|command| spawn(async move { await_up(&command, within).await && execute(command).await }));
+    let singleton = singleton.map(|command| {
+        spawn(async move { await_up(&command, within).await && execute(command, None).await })
+    });
     let end = Instant::now() + length;
     while Instant::now() < end
         && !fault::are_over()
@@ -322,106 +337,6 @@ fn give_up(reason: String) {
     control::end_load();
 }
 
-/// Runs the last command, after the others have ended or are killed.
-pub(crate) async fn drained(deployment: Arc<Deployment>) -> bool {
-    let within = deployment.duration(FINISH_WITHIN);
-    let Some(([mut last, mut other], has_template)) =
-        with(|run| (std::mem::take(&mut run.last), run.has_template))
-    else {
-        return true;
-    };
-    sim::stack::prolong_drain(3 * within);
-    if !has_template {
-        sleep(CALM).await;
-    }
-    let end = Instant::now() + within;
-    while last.as_ref().is_none_or(|last| last.kind == Kind::Finally)
-        && running(&WITH_FAULTS) > 0
-        && Instant::now() < end
-    {
-        sleep(TICK).await;
-    }
-    repeat_doubtful(within).await;
-    end_commands(&mut last, &mut other).await;
-    if let Some(restarted) = with(|run| run.restarted).flatten().filter(|_| last.is_some()) {
-        sleep_until(restarted + RESTART).await;
-    }
-    let is_idle = |run: &mut Run| run.has_template && !run.has_ended && run.heard_before == sdk::evaluated();
-    // If kills have left nothing to judge, one more command runs without faults, and shows what they did.
-    let again = with(|run| {
-        let is_due =
-            !run.has_driven && !run.is_given_up || run.restarted.is_some() && last.is_none() && is_idle(run);
-        run.spare().filter(|_| is_due).cloned()
-    });
-    if let Some(command) = again.flatten() {
-        sleep(RESTART).await;
-        if !finish(&command, within).await {
-            with(|run| run.killed = Some(command.name.clone()));
-        }
-        repeat_doubtful(within).await;
-        end_commands(&mut last, &mut other).await;
-    }
-    match last {
-        Some(last) if !finish(&last, within).await && !is_up(last.node) => {
-            give_up(format!("the container of `{}` has ended before it", last.name));
-        }
-        None if with(is_idle) == Some(true) => node::record(Fact::Skip {
-            what: "the check of the drivers' work".to_owned(),
-            why: "no driver has ended by itself, and no assertion was evaluated meanwhile".to_owned(),
-        }),
-        _ => {}
-    }
-    true
-}
-
-/// Runs each doubtful command again without faults, until it ends well or `within` is over. Its container may start slowly.
-async fn repeat_doubtful(within: Duration) {
-    while let Some((key, (command, _))) = with(|run| run.doubtful.pop_first()).flatten() {
-        sim::stack::prolong_drain(RESTART + 3 * within);
-        let (end, mut pause) = (Instant::now() + within, RESTART);
-        let rivals: &[Kind] = match command.kind {
-            Kind::Anytime => &[],
-            Kind::Parallel => &[Kind::Serial],
-            _ => &DRIVERS,
-        };
-        let must_wait = || running(rivals) > 0 || !is_up(command.node);
-        loop {
-            sleep(pause).await;
-            while must_wait() && Instant::now() < end {
-                sleep(TICK).await;
-            }
-            if must_wait() {
-                break;
-            }
-            if !finish(&command, within).await {
-                with(|run| run.killed = Some(command.name.clone()));
-            }
-            pause *= BACKOFF;
-            if with(|run| run.doubtful.remove(&key)).flatten().is_none() || Instant::now() + pause > end {
-                break;
-            }
-        }
-    }
-}
-
-/// Kills the commands that still run. If one hasn't ended by itself, the `other` command replaces a `last` one that needs that.
-async fn end_commands(last: &mut Option<Command>, other: &mut Option<Command>) {
-    with(|run| Vec::from_iter(run.running.values().map(|(_, task)| task.clone())))
-        .iter()
-        .flatten()
-        .for_each(AbortHandle::abort);
-    sleep(TICK).await;
-    if let Some(killed) = with(|run| run.killed.clone()).flatten()
-        && let Some(skipped) = last.take_if(|last| last.kind == Kind::Finally)
-    {
-        node::record(Fact::Skip {
-            what: format!("`{}`", skipped.name),
-            why: format!("`{killed}` didn't end by itself"),
-        });
-        *last = other.take();
-    }
-}
-
 /// Whether the program of `node` runs, so that a command can run beside it.
 fn is_up(node: NodeIndex) -> bool {
     control::process(node).is_some() && control::on(node, || !linux::inspect::processes().is_empty())
@@ -446,18 +361,19 @@ async fn await_up(command: &Command, within: Duration) -> bool {
 
 /// Runs `command` without others. Returns whether it has ended by itself in time.
 async fn finish(command: &Command, within: Duration) -> bool {
-    await_up(command, within).await && timeout(within, execute(command.clone())).await == Ok(true)
+    await_up(command, within).await && timeout(within, execute(command.clone(), None)).await == Ok(true)
 }
 
-/// Runs `command` in its container. Returns whether it has ended by itself.
-async fn execute(command: Command) -> bool {
+/// Runs `command` in its container. Returns whether it has ended by itself. It fails if it takes longer than `limit`.
+async fn execute(command: Command, limit: Option<Duration>) -> bool {
     let number = with(|run| {
         run.started += 1;
+        run.used.insert(command.node);
         run.started
     });
     let (number, kind, name) = (number.unwrap_or(0), command.kind, command.name.clone());
-    let task = control::spawn(command.node, on_node(command.clone(), number));
-    with(|run| run.running.insert(number, (kind, control::abort_handle(&task))));
+    let task = control::spawn(command.node, on_node(command.clone(), number, limit));
+    with(|run| run.running.insert(number, (command.clone(), control::abort_handle(&task))));
     if kind.meets_faults() {
         with(|run| run.has_driven = true);
         coverage::reach(Workload::DRIVER_RUNS);
@@ -467,6 +383,7 @@ async fn execute(command: Command) -> bool {
     let has_ended = is_well.is_some();
     with(|run| {
         let key = (command.node, name.clone());
+        run.worked.extend((is_well == Some(true)).then(|| key.clone()));
         if is_well == Some(false) && kind.meets_faults() && fault::have_begun() {
             run.doubtful.entry(key).or_insert((command, Instant::now()));
         } else if is_well == Some(true) && run.doubtful.get(&key).is_some_and(|(_, failed)| *failed <= begun)
@@ -482,7 +399,11 @@ async fn execute(command: Command) -> bool {
 }
 
 /// Returns whether the command has ended well, if it has ended by itself.
-async fn on_node(Command { node, kind, name, words, .. }: Command, number: u32) -> Option<bool> {
+async fn on_node(
+    Command { node, kind, name, words, .. }: Command,
+    number: u32,
+    limit: Option<Duration>,
+) -> Option<bool> {
     let is_last = matches!(kind, Kind::Eventually | Kind::Finally);
     node::record(Fact::Command { number, name: name.clone(), is_last });
     let lines = Arc::new(Mutex::new(VecDeque::new()));
@@ -496,11 +417,20 @@ async fn on_node(Command { node, kind, name, words, .. }: Command, number: u32) 
             lines.pop_front();
         }
     };
-    let failure = match linux::inside::converse(words, |_| Poll::Ready(None), hear).await {
-        Ok(End::Exited(0)) => String::new(),
-        Ok(End::Exited(code)) => format!("exit code {code}"),
-        Ok(End::Signalled(signal)) => linux::signal_name(signal),
-        Err(refusal) => {
+    let end = linux::inside::converse(words, |_| Poll::Ready(None), hear);
+    let end = match limit {
+        Some(limit) => timeout(limit, end).await.map_err(|_| limit),
+        None => Ok(end.await),
+    };
+    let failure = match end {
+        Ok(Ok(End::Exited(0))) => String::new(),
+        Ok(Ok(End::Exited(code))) => format!("exit code {code}"),
+        Ok(Ok(End::Signalled(signal))) => linux::signal_name(signal),
+        Err(limit) => format!(
+            "a timeout after {} without faults (`finish-within`), although it has ended well before",
+            readable(u64::try_from(limit.as_nanos()).unwrap_or(u64::MAX))
+        ),
+        Ok(Err(refusal)) => {
             // Otherwise its container has ended.
             if is_up(node) {
                 give_up(format!("`{name}` can't run: {refusal}"));

@@ -104,15 +104,18 @@ fn parse(line: &str) -> Option<Message> {
     (is_message || is_object && rest.contains("\"antithesis_")).then_some(())?;
     let invalid = |why: &str| Message::Fact(Fact::RunError { reason: format!("{why}: {}", shortened(text)) });
     let read = |text: &str| serde_json::from_str::<Map<String, Value>>(text);
-    // Python writes such numbers, which JSON lacks.
-    let finite = || text.replace("-Infinity", "null").replace("Infinity", "null").replace("NaN", "null");
-    let Ok(fields) = read(text).or_else(|_| read(&finite())) else {
+    // Python writes such numbers, which JSON lacks, and half of a surrogate pair for each byte that isn't UTF-8.
+    let finite =
+        |text: &str| text.replace("-Infinity", "null").replace("Infinity", "null").replace("NaN", "null");
+    let Ok(fields) =
+        read(text).or_else(|_| read(&finite(text))).or_else(|_| read(&finite(&whole_letters(text))))
+    else {
         return is_message.then(|| invalid("a message of an SDK must be one line of JSON"));
     };
     let (name, body) = fields.iter().find(|(name, _)| name.starts_with("antithesis_"))?;
     Some(match name.as_str() {
         "antithesis_assert" => assertion(body).map_or_else(
-            || invalid("an assertion needs `message`, `hit`, `condition` and a known `assert_type`"),
+            || invalid("an assertion needs a `message`, a known `assert_type`, and true or false in `hit`, `must_hit` and `condition`"),
             Message::Fact,
         ),
         "antithesis_setup" if body["status"] == "complete" => Message::SetUp,
@@ -124,12 +127,26 @@ fn parse(line: &str) -> Option<Message> {
     })
 }
 
+/// The JSON `text` with a replacement character for each escaped surrogate.
+fn whole_letters(text: &str) -> String {
+    let mut parts = text.split("\\ud");
+    let first = parts.next().unwrap_or_default().to_owned();
+    parts.fold(first, |all, part| {
+        match part.get(3..).filter(|_| part.bytes().take(3).all(|byte| byte.is_ascii_hexdigit())) {
+            Some(rest) => all + "\\ufffd" + rest,
+            None => all + "\\ud" + part,
+        }
+    })
+}
+
 fn assertion(body: &Value) -> Option<Fact> {
-    let (hit, is_due) = (body["hit"].as_bool()?, body["must_hit"].as_bool().unwrap_or(true));
+    let (hit, must_hit) = (body["hit"].as_bool()?, body["must_hit"].as_bool());
+    let is_due = must_hit.unwrap_or(true);
     let (is_mark, ok) = match body["assert_type"].as_str()? {
         "always" => (false, body["condition"].as_bool().or((!hit).then_some(false))?),
         "sometimes" => (true, body["condition"].as_bool().or((!hit).then_some(false))?),
-        "reachability" => (is_due, is_due),
+        // Only this field tells `reachable` from `unreachable`.
+        "reachability" => (must_hit?, is_due),
         _ => return None,
     };
     let place = match (
@@ -189,9 +206,20 @@ mod tests {
     }
 
     #[test]
+    fn details_may_have_bytes_that_are_no_text() {
+        let line = r#"{"antithesis_assert": {"message": "m", "assert_type": "always", "hit": true, "condition": false,
+            "details": {"key": "k\udcff1"}}}"#;
+        let Some(Message::Fact(Fact::Assertion { detail, .. })) = parse(line) else { panic!("{line}") };
+        assert_eq!(detail, "{\"key\":\"k\u{fffd}1\"}");
+    }
+
+    #[test]
     fn a_damaged_message_is_named_and_a_log_is_left_alone() {
         let indented = r#"  "antithesis_assert": {"#;
-        for line in [r#"{"antithesis_assert": {"message": "m"}}"#, r#"{"antithesis_setup": "#, indented] {
+        let unsure = r#"{"antithesis_assert": {"message": "m", "assert_type": "reachability", "hit": true}}"#;
+        for line in
+            [r#"{"antithesis_assert": {"message": "m"}}"#, r#"{"antithesis_setup": "#, indented, unsure]
+        {
             assert!(matches!(parse(line), Some(Message::Fact(Fact::RunError { .. }))), "{line}");
         }
         assert_eq!(parse(r#"{ "antithesis_setup": {"status": "complete"}}"#), Some(Message::SetUp));
