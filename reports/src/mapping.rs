@@ -119,7 +119,8 @@ pub(crate) fn scouted(
     Ok(unstarted.is_none().then_some(started))
 }
 
-fn start(program: &Program, plan: &Plan) -> Result<(Started, Option<judge::map::Unstarted>)> {
+/// Starts `plan`. Also returns the program that doesn't start.
+pub(crate) fn start(program: &Program, plan: &Plan) -> Result<(Started, Option<judge::map::Unstarted>)> {
     let (stop, budget) = (Arc::new(AtomicBool::new(false)), program.budget());
     let (mapper, heard) = (Mapper::new(plan, Some(stop.clone())), Arc::new(Mutex::new(Heard::default())));
     let limits = Limits { stop: Some(stop.clone()), polls: Some(budget.polls), ..Limits::default() };

@@ -2,7 +2,9 @@
 
 SENDS   the fields in which the producer sends each parcel's ID
 READS   the fields in which the consumer looks for it; it drops other parcels
-ACKS    `early`: it acknowledges a parcel long before it stores it
+ACKS    `early`: it acknowledges a parcel long before it stores it; `first`: just before
+KEYS    how the keys begin under which it stores them
+RESTS   the seconds for which it rests once it has caught up
 STORES  the share of the parcels that it stores
 """
 
@@ -43,17 +45,21 @@ while sys.argv[1] == "produce":
     broker("XADD", "parcels", "*", "body", json.dumps(parcel))
     time.sleep(0.5)
 
-db, start = connect("db"), "0"
+db, start, rest = connect("db"), "0", float(os.environ.get("RESTS", "0"))
+wait = "1" if rest else "2000"
 broker("XGROUP", "CREATE", "parcels", "g", "0", "MKSTREAM")
 while True:
-    streams = broker("XREADGROUP", "GROUP", "g", "one", "COUNT", "1", "BLOCK", "2000", "STREAMS", "parcels", start)
+    streams = broker("XREADGROUP", "GROUP", "g", "one", "COUNT", "1", "BLOCK", wait, "STREAMS", "parcels", start)
     entries = streams[0][1] if streams else []
+    if rest and not entries:
+        time.sleep(rest)
     start = start if entries else ">"
     for entry, (_, body) in entries:
-        if os.environ["ACKS"] == "early":
+        if os.environ["ACKS"] != "late":
             broker("XACK", "parcels", "g", entry)
+        if os.environ["ACKS"] == "early":
             time.sleep(0.49)
         ids = [value for name, value in json.loads(body).items() if name in os.environ["READS"].split()]
         if ids and random.random() < float(os.environ["STORES"]):
-            db("SET", f"parcel:{ids[0]}", "sent")
+            db("SET", f"{os.environ.get('KEYS', 'parcel')}:{ids[0]}", "sent")
         broker("XACK", "parcels", "g", entry)

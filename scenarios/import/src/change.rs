@@ -12,6 +12,7 @@ mod differences;
 mod dump;
 pub(crate) mod git;
 mod libraries;
+mod limits;
 mod members;
 mod merge;
 mod platform;
@@ -44,7 +45,9 @@ use std::path::PathBuf;
 const UPDATE_CONFIG: &str = "deploy.update_config";
 
 /// Takes that key out of those that `service` lists as ignored, if the command `is_change` or the service is updated in batches.
-pub(crate) fn use_update_config(service: &mut crate::service::Service, is_change: bool) {
+/// If the change `has_members`, their operator also waits for its health check.
+pub(crate) fn use_rollout_keys(service: &mut crate::service::Service, is_change: bool, has_members: bool) {
+    service.deployment.rules.is_watched = is_change && has_members;
     if is_change || service.update_batch().is_some() {
         service.deployment.ignored.retain(|key| key != UPDATE_CONFIG);
     }
@@ -244,7 +247,7 @@ pub fn compare(old: Description, new: &Description, skipped: &[PathBuf]) -> Resu
     let changed = Vec::from_iter(
         names.iter().zip(&all).filter(|(_, own)| !own.words.is_empty()).map(|(name, _)| *name),
     );
-    unapplied.extend(builds::unapplied([old, new], &skipped));
+    unapplied.extend(builds::unapplied([old, new], &skipped, |_| false));
     unapplied.extend(builds::unrun_release([old, new], &skipped));
     unapplied.sort();
     unapplied.dedup();

@@ -211,7 +211,7 @@ impl Project {
         cluster.is_none().then(|| select::check_target(&workload, &services, &absent)).transpose()?;
         service::check_roles(&services)?;
         let whole = files::whole(&path);
-        services.iter_mut().for_each(|service| change::use_update_config(service, is_change));
+        services.iter_mut().for_each(|service| change::use_rollout_keys(service, is_change, is_open));
         services.iter_mut().for_each(|service| service.prepare(&outside, &mut notes));
         notes.extend(notes::differences(&services, &system.ignored));
         notes.extend(services.iter().filter_map(Service::note_of_installs));

@@ -156,6 +156,8 @@ pub(super) struct Rules {
     pub(super) health_timeout: Option<Duration>,
     /// When it is unhealthy, if no try has succeeded.
     pub(super) health_within: Option<Duration>,
+    /// Whether the operator of a rollout waits for that check, also if no service does.
+    pub(super) is_watched: bool,
     /// How many containers an update replaces at a time, if it stops when they fail.
     pub(super) update_batch: Option<u32>,
 }

@@ -283,13 +283,13 @@ fn order(service: &Service, all: &[Service]) -> Vec<(&'static str, String)> {
         keys.extend(workload::port(service).filter(|_| is_server).map(|port| ("ready", port.to_string())));
         let batch = service.update_batch();
         keys.extend(batch.map(|batch| (programs::misconfig::BATCH, batch.to_string())));
-        if let Some(check) =
-            service.health.as_deref().filter(|_| is_awaited(Condition::Healthy) || batch.is_some())
-        {
-            let rules = &service.deployment.rules;
+        let (rules, is_gate) = (&service.deployment.rules, is_awaited(Condition::Healthy) || batch.is_some());
+        if let Some(check) = service.health.as_deref().filter(|_| is_gate || rules.is_watched) {
             keys.push(("health", quoted(check)));
             keys.extend(rules.health_timeout.map(|time| ("health-timeout", duration(time))));
-            keys.extend(rules.health_within.map(|time| ("health-within", duration(time))));
+            keys.extend(
+                rules.health_within.filter(|_| is_gate).map(|time| ("health-within", duration(time))),
+            );
         }
     }
     let awaited =

@@ -30,6 +30,8 @@ pub enum Step {
     Crash(String),
     /// These nodes lose power at once.
     PowerLoss(Vec<String>),
+    /// This node is stopped, and starts again with the same version.
+    Restart(String),
 }
 
 /// Adds to `settings` that `roles` have a version with the `new` ones.
@@ -75,6 +77,7 @@ pub fn faults(plan: &Plan, steps: &[Step], [start_ns, end_ns]: [u64; 2]) -> Vec<
         let (name, seconds, inject) = match step {
             Step::Forward(node) => (NAME.to_owned(), replacement(node), stop(node)),
             Step::Back(node) => (format!("{NAME}-back"), replacement(node), stop(node)),
+            Step::Restart(node) => ("restart".to_owned(), replacement(node), stop(node)),
             Step::Stop(node) => ("maintenance".to_owned(), 15, stop(node)),
             Step::Crash(target) => {
                 ("outage".to_owned(), 25, Inject::Crash(On { nodes: vec![target.clone()] }))

@@ -4,6 +4,9 @@
 //! ends the rollout with a shared power loss. If a stage shows harm, the old version takes the same steps without a change, and
 //! only what it doesn't show, or shows much less of, counts.
 //!
+//! The new version then starts on empty disks, under the faults of its first seeds. Its map shows whether the load checks each
+//! changed program at all.
+//!
 //! A cluster is healthy when each server answers on its port, passes its health check, and has caught up by its product's own
 //! account. The next step follows 5 s later.
 //!
@@ -12,20 +15,24 @@
 //! If the messages of a flow lack the ID by which hogwash found their effects, it starts the versions of that stage afresh.
 //! The rollout fails if the messages have no effect there either.
 
+mod afresh;
 mod amounts;
 mod books;
 mod certificates;
 mod course;
+mod habits;
 mod routes;
 mod trial;
 mod verdict;
 
+pub use afresh::{Mapping, seeds};
 pub use books::ACCEPT;
 pub use verdict::Verdict;
 
 use crate::setting;
 use crate::system::System;
 use anyhow::Result;
+use course::Afresh;
 use import::change::Members;
 use programs::known_products::Product;
 use scenarios::planner::rolling::{self, Step};
@@ -33,6 +40,7 @@ use sim::description::{self, Work};
 use sim::fault::LEADER_OF;
 use sim::plan::Plan;
 use sim::stack::{Stack, listed_roles};
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use trial::{Trial, Tried};
 
@@ -53,6 +61,8 @@ pub struct Rehearsal {
     steps: Vec<Step>,
     /// The step that ends the second run, unless only jobs change.
     power_loss: Option<Step>,
+    /// The plans of the old and the new version for their [`seeds`], with their faults.
+    seeded: [Vec<Plan>; 2],
 }
 
 /// `plan` without its faults. If its rate `is_guessed`, it gets a low one.
@@ -62,6 +72,11 @@ pub fn prepared(mut plan: Plan, is_guessed: bool) -> Plan {
     plan.workload.steps.clear();
     // Both versions start differently, so no run could share its boot.
     plan.settings.retain(|name, _| ![sim::boot::BOOT, sim::boot::LATE].contains(&name.as_str()));
+    lightened(plan, is_guessed)
+}
+
+/// `plan` with the load of a rollout.
+pub fn lightened(mut plan: Plan, is_guessed: bool) -> Plan {
     if is_guessed {
         plan.workload.rate_per_s = plan.workload.rate_per_s.min(RATE_PER_S);
     }
@@ -73,8 +88,8 @@ pub fn prepared(mut plan: Plan, is_guessed: bool) -> Plan {
 }
 
 impl Rehearsal {
-    /// The rehearsal of `members`.
-    pub fn new(mut members: Members, stack: &dyn Stack) -> Self {
+    /// The rehearsal of `members`, whose versions have these plans for their [`seeds`].
+    pub fn new(mut members: Members, seeded: [Vec<Plan>; 2], stack: &dyn Stack) -> Self {
         let [old, new] = members.plans.each_ref().map(|plan| programs::software(plan, stack));
         let mut releases = Vec::new();
         for (before, now) in
@@ -97,7 +112,12 @@ impl Rehearsal {
             let later = new.nodes.iter().filter(|own| own.name == node.name).map(|own| own.clock_offset_ns);
             node.clock_offset_ns = later.fold(node.clock_offset_ns, i64::max);
         }
-        let mut rehearsal = Self { members, releases, steps: Vec::new(), power_loss: None };
+        // The runs begin with the old version, and the new one says what the team accepts.
+        for key in [invariants::accepted::SETTING, invariants::messages::ACCEPT] {
+            old.settings.remove(key);
+            old.settings.extend(new.settings.get(key).map(|lines| (key.to_owned(), lines.clone())));
+        }
+        let mut rehearsal = Self { members, releases, steps: Vec::new(), power_loss: None, seeded };
         let plan = rehearsal.declared(&rehearsal.members.plans[1], false, stack);
         (rehearsal.steps, rehearsal.power_loss) = (steps(&plan), power_loss(&plan));
         rehearsal
@@ -122,7 +142,9 @@ impl Rehearsal {
             .map(|(number, step): (u32, _)| format!("step {number}: {}", verdict::order(step)));
         let power =
             self.power_loss.iter().map(|step| format!("after a second rollout: {}", verdict::order(step)));
-        let lines = changed.chain(unapplied).chain(unnoticed).chain(steps).chain(power);
+        let afresh =
+            (!self.steps.is_empty()).then(|| "then: start the new version afresh, under faults".to_owned());
+        let lines = changed.chain(unapplied).chain(unnoticed).chain(steps).chain(power).chain(afresh);
         lines.map(|line| sim::text::harmless(&line)).collect()
     }
 
@@ -135,12 +157,14 @@ impl Rehearsal {
         system: &System<'_>,
         from: &str,
         keep: &dyn Fn(&mut Plan),
+        map: Mapping<'_>,
         tell: &dyn Fn(&str),
     ) -> Result<Verdict> {
         if self.members.roles.is_empty() {
             return Ok(Verdict::unchanged(&self.members, from));
         }
-        let mut trial = Trial { rehearsal: self, system, keep, tell, replaces: true };
+        let habits = &OnceCell::new();
+        let mut trial = Trial { rehearsal: self, system, keep, tell, habits, replaces: true };
         tell("rolling the change out and back …");
         let mut tried = trial.out_and_back()?;
         if tried.course.obstacle.is_some() {
@@ -170,10 +194,17 @@ impl Rehearsal {
         let worst = power.as_ref().filter(|power| power.course.fails_forward());
         let causes = causes.filter(|_| worst.is_none());
         let worst = worst.unwrap_or(&tried);
-        let causes = causes.unwrap_or_else(|| trial.blame(worst).unwrap_or_default());
-        let (harm, run) = (worst.course.first_harm().map(|(_, harm)| harm.clone()), worst.course.run.clone());
+        let afresh = if worst.course.fails_forward() { Afresh::default() } else { trial.afresh(map)? };
+        let (harm, run, causes) = match &afresh.harm {
+            Some(harm) => (Some(harm.clone()), afresh.run.clone(), trial.suspects(|_| Ok(false))?),
+            None => (
+                worst.course.first_harm().map(|(_, harm)| harm.clone()),
+                worst.course.run.clone(),
+                causes.unwrap_or_else(|| trial.blame(worst).unwrap_or_default()),
+            ),
+        };
         let Tried { mut course, .. } = tried;
-        course.run = run;
+        (course.run, course.afresh) = (run, afresh);
         power.into_iter().for_each(|power| course.insert(power.course));
         let mut verdict = Verdict::of(&course, &self.members);
         harm.iter().for_each(|harm| verdict.blame(harm, &causes));
@@ -223,6 +254,12 @@ fn steps(plan: &Plan) -> Vec<Step> {
     // A job isn't undone by running it again.
     let lasts = |name: &String| plan.nodes.iter().any(|node| node.name == *name && !system.ends(&node.role));
     let mut back = Vec::from_iter(nodes.into_iter().filter(lasts));
+    // Otherwise only the rollback would show what the new version loses when it stops.
+    let is_only_copy = |name: &&String| {
+        system.roles.iter().any(|role| role.holds_data.value && role.nodes.contains(name))
+            && system.replicas.iter().any(|set| set.may_fail.value == 0 && set.nodes.contains(name))
+    };
+    steps.extend(back.iter().filter(is_only_copy).cloned().map(Step::Restart));
     // In the same order, a pipeline's producers and consumers meet in the other mix of versions.
     if system.workload.work != Work::Flows {
         back.reverse();

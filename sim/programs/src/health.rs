@@ -11,6 +11,8 @@ use std::time::Duration;
 const HEALTH: &str = "health";
 /// What [`WATCH`] prints at the end.
 const HEALTHY: &str = "hogwash: the health check is over";
+/// What it prints before that if the host lacks a program of the check.
+pub const CHECK_SKIPPED: &str = "hogwash: the health check is skipped";
 const POLL: Duration = Duration::from_millis(20);
 
 /// Repeats the check `$1` in the background, and runs the rest. `$2` has the seconds that one try may take, the number of tries,

@@ -79,6 +79,9 @@ pub use clients;
 pub use cluster;
 #[cfg(not(live))]
 pub use command::words;
+#[cfg(not(live))]
+#[doc(hidden)]
+pub use health::CHECK_SKIPPED;
 pub use linux::{End, Line, Program, Refusal, check, run, signal_number, supported, supports_images};
 #[cfg(not(live))]
 pub use linux::{FileSystem, inspect, stacks};

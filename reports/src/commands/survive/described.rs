@@ -43,6 +43,8 @@ pub(super) struct Described {
     pub(super) missing_application: Option<String>,
     /// Where its costs come from, and whether its load is only a guess.
     pub(super) costs: (Source, bool),
+    /// For a rollout of members, the plans of its first seeds, with their faults.
+    pub(super) seeded: Vec<Plan>,
 }
 
 impl SurviveArgs {
@@ -160,6 +162,24 @@ fn of_flags(arguments: &SurviveArgs) -> Vec<(String, String)> {
     settings
 }
 
+/// The settings that `arguments` give `scenario`, which may be that of a version that `is_old`.
+fn settings(arguments: &SurviveArgs, scenario: &Scenario, is_old: bool) -> Vec<(String, String)> {
+    let mut settings = arguments.set.clone();
+    // A command would be sent in place of the file that a flag names.
+    if arguments.file.is_some() && settings.iter().any(|(key, _)| key == programs::effects::DESCRIPTION) {
+        settings.insert(0, ("workload.traffic".to_owned(), String::new()));
+    }
+    if is_old {
+        // The new version has accepted them, so they may be those of a service that it adds.
+        let has_role = |role: &str| {
+            ["workload", "objectives"].contains(&role) || scenario.nodes.iter().any(|own| own.role == role)
+        };
+        settings.retain(|(name, _)| name.rsplit_once('.').is_none_or(|(role, _)| has_role(role)));
+    }
+    settings.extend(of_flags(arguments));
+    settings
+}
+
 /// For a version of a `change`: what both share, and for the old one the path of the new.
 pub(super) fn described_as(
     program: &Program,
@@ -173,6 +193,7 @@ pub(super) fn described_as(
     let (mut flags, mut installs, mut idle) = Default::default();
     let (mut lacks_smoke_test, mut is_aimed) = (false, crate::observed::aim(&arguments.set));
     let is_imported = import::is_compose(path) || import::is_kubernetes(path);
+    let mut with_faults = None;
     let scenario = if is_imported {
         let project;
         (project, unbuilt) = built(program, arguments, change)?;
@@ -180,12 +201,12 @@ pub(super) fn described_as(
         lacks_smoke_test =
             !project.names_requests() && arguments.set.iter().all(|(key, _)| key != "workload.description");
         (is_aimed, idle) = (project.is_aimed(&arguments.set), project.idle_safeguards());
-        let origin = project.scenario_path();
-        let text = project.scenario(origin.parent().unwrap_or(Path::new("")));
         (skipped, declared) = (project.skipped_steps(), project.declared());
         (is_guessed, file) = (!project.has_rate(), project.path.clone());
-        let mut scenario = Scenario::parse(text.as_bytes(), &origin.display().to_string(), stack)?;
-        project.fill_secrets(&mut scenario.secrets);
+        let scenario = crate::observed::parsed(program, &project, None)?;
+        if arguments.rolls_members {
+            with_faults = Some(crate::observed::parsed(program, &project, Some(&project.faults()))?);
+        }
         (notes, missing_application) = (project.notes, project.missing_application);
         scenario
     } else {
@@ -197,22 +218,16 @@ pub(super) fn described_as(
         }
         library::find(&arguments.system, stack)?
     };
-    let mut settings = arguments.set.clone();
-    // A command would be sent in place of the file that a flag names.
-    if arguments.file.is_some() && settings.iter().any(|(key, _)| key == programs::effects::DESCRIPTION) {
-        settings.insert(0, ("workload.traffic".to_owned(), String::new()));
-    }
-    if matches!(change, Some((_, Some(_)))) {
-        // The new version has accepted them, so they may be those of a service that it adds.
-        let has_role = |role: &str| {
-            ["workload", "objectives"].contains(&role) || scenario.nodes.iter().any(|own| own.role == role)
-        };
-        settings.retain(|(name, _)| name.rsplit_once('.').is_none_or(|(role, _)| has_role(role)));
-    }
-    settings.extend(of_flags(arguments));
+    let mut settings = settings(arguments, &scenario, matches!(change, Some((_, Some(_)))));
     let costs = (costs::source(&scenario, arguments, &mut settings)?, is_guessed);
     let plan = planner::plan(&scenario, stack, None, arguments.seed, &settings)?;
+    let of_seed = |seed| {
+        let plan = planner::plan(with_faults.as_ref().unwrap_or(&scenario), stack, None, seed, &settings)?;
+        Ok(members::lightened(plan, is_guessed))
+    };
+    let seeds = members::seeds(arguments.seed).filter(|_| arguments.rolls_members);
     Ok(Described {
+        seeded: seeds.map(of_seed).collect::<Result<_>>()?,
         plan: if arguments.rolls_members {
             members::prepared(plan, is_guessed)
         } else if arguments.follows_members {

@@ -19,6 +19,7 @@ services:
 ";
 
 const PIPELINE: &str = "name: shop
+x-hogwash: { poison-messages: false, effects-within: 30s }
 x-redis: &redis { image: redis, restart: always, command: redis-server --appendonly yes --appendfsync always }
 x-own: &own { restart: always, init: true, volumes: ['./app.py:/app.py'], depends_on: [broker, db] }
 services:
@@ -156,4 +157,72 @@ fn harm_that_the_old_version_has_too_is_compared_by_its_amount() {
     place.expect(SURVIVE, 1, &["Can it roll out? no", "`messages` is violated"]);
     let Some(place) = change(&old, ["STORES: '1'", "STORES: '1.0'"]) else { return };
     place.expect(SURVIVE, 0, &[YES, "also without the change"]);
+}
+
+#[test]
+fn a_change_that_no_run_has_or_reaches_is_listed() {
+    needs_programs!();
+    let pipeline = PIPELINE.replace("&own {", "&own { image: 'python:3.13',");
+    let limited = format!("{REDIS}    cpus: 1\n");
+    for (old, edit, text) in [
+        (&*pipeline, ["python:3.13", "python:2.7"], "not applied: the image of consumer"),
+        (&*limited, ["cpus: 1", "cpus: 0.01"], "not applied: db: its cores and memory"),
+        (REDIS, ["notice", "notice --maxmemory 16mb"], "not judged: `maxmemory` of db is a limit"),
+        (REDIS, ["notice", "notice --protected-mode yes"], "not judged: hogwash overrides `protected-mode`"),
+    ] {
+        let Some(place) = change(old, edit) else { return };
+        place.expect(&format!("{SURVIVE} --list"), 0, &[text]);
+    }
+}
+
+#[test]
+#[ignore = "slow: it makes several rollouts"]
+fn the_operator_runs_a_health_check_for_which_no_service_waits() {
+    needs_programs!();
+    let old = format!("{REDIS}    healthcheck: {{ test: redis-cli -p 6379 ping }}\n");
+    for (check, code, text) in [
+        ("redis-cli -p 6380", 1, "doesn't pass its health check"),
+        ("redis-client -p 6379", 4, "the host lacks a program"),
+        ("redis-cli -h db", 0, YES),
+    ] {
+        let Some(place) = change(&old, ["redis-cli -p 6379", check]) else { return };
+        place.expect(SURVIVE, code, &[text]);
+    }
+}
+
+#[test]
+#[ignore = "slow: it makes several rollouts"]
+fn the_change_of_a_program_that_the_load_does_not_check_is_not_judged() {
+    needs_programs!();
+    let old =
+        format!("{PIPELINE}  sessions: {{ image: redis, command: redis-server --appendonly yes --hz 9 }}\n");
+    let Some(place) = change(&old, ["yes --hz 9", "no"]) else { return };
+    accept(&place, "checks the work of sessions");
+}
+
+#[test]
+#[ignore = "slow: it makes several rollouts"]
+fn the_new_version_meets_faults_that_are_aimed_at_its_messages() {
+    needs_programs!();
+    let Some(place) = change(PIPELINE, ["ACKS: late", "ACKS: first"]) else { return };
+    place.expect(SURVIVE, 1, &["Can it roll out? no", "if faults hit the new version", "ACKS"]);
+}
+
+#[test]
+#[ignore = "slow: it makes several rollouts"]
+fn a_consumer_with_other_habits_is_not_blamed() {
+    needs_programs!();
+    let Some(place) = change(PIPELINE, ["ACKS: late", "ACKS: late, KEYS: sent"]) else { return };
+    accept(&place, "in place of");
+    let Some(place) = change(PIPELINE, ["ACKS: late", "ACKS: late, RESTS: '8'"]) else { return };
+    place.expect(SURVIVE, 0, &[YES]);
+}
+
+#[test]
+#[ignore = "slow: it makes several rollouts"]
+fn what_the_new_version_loses_at_a_stop_is_no_mere_harm_of_the_rollback() {
+    needs_programs!();
+    let old = REDIS.replace("--appendonly yes --appendfsync always", "--save '60 1'");
+    let Some(place) = change(&old, ["'60 1'", "''"]) else { return };
+    place.expect(SURVIVE, 1, &["Can it roll out? no", "restarts after the rollout"]);
 }

@@ -167,8 +167,13 @@ pub(super) fn added_files(
     all
 }
 
-/// The differences of images, builds and files that no run has, each with the reason.
-pub(super) fn unapplied([old, new]: [&Description; 2], skipped: &[PathBuf]) -> BTreeSet<String> {
+/// The differences of images, builds and files that no run has, each with the reason. The caller compares the
+/// images of a service itself if both versions `have_releases` on the host.
+pub(super) fn unapplied(
+    [old, new]: [&Description; 2],
+    skipped: &[PathBuf],
+    have_releases: impl Fn(&Service) -> bool,
+) -> BTreeSet<String> {
     let content = |version: &Description, service: &Service| {
         let is_left_out = |path: &Path| version.is_document(path) || skipped.iter().any(|own| own == path);
         service.recipe.as_ref().map(|recipe| recipe.content_without(&is_left_out))
@@ -194,7 +199,11 @@ pub(super) fn unapplied([old, new]: [&Description; 2], skipped: &[PathBuf]) -> B
             }
             continue;
         }
-        if earlier.image != service.image && !(earlier.is_shipped() && service.is_shipped()) {
+        let both = [earlier, service];
+        if earlier.image != service.image
+            && !both.into_iter().all(Service::is_shipped)
+            && !both.into_iter().all(&have_releases)
+        {
             all.insert(format!(
                 "the image of {name}: its versions aren't both on this host, and `--pull` fetches them"
             ));

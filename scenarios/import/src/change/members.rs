@@ -64,6 +64,12 @@ impl Members {
             replacements: BTreeMap::new(),
         };
         all.plans[0].secrets.extend(new.plan.secrets.clone());
+        let have_releases = |service: &Service| {
+            service.known().is_some() && service.runs_server() && service.recipe.is_none()
+        };
+        let mut unbuilt = super::builds::unapplied([old, new], &skipped, have_releases);
+        unbuilt.retain(|what| !all.unapplied.contains(what));
+        all.unapplied.extend(unbuilt);
         let mut ways = BTreeSet::new();
         for role in BTreeSet::from_iter(old.units().into_iter().chain(new.units())) {
             let Differences { mut words, changed, has_settings, .. } =
@@ -108,7 +114,9 @@ fn unapplied(versions @ [old, new]: [&Description; 2], role: &str) -> Vec<String
         None => version.key(role, "aliases").to_owned(),
     });
     let limits = versions.map(|version| {
-        version.plan.nodes.iter().find(|node| node.role == role).map(|node| (node.cores, node.memory_bytes))
+        let node = version.plan.nodes.iter().find(|node| node.role == role);
+        // Computing is free in a rollout, so a share of a core limits nothing.
+        node.map(|node| (node.cores, node.memory_bytes, version.key(role, "cpus")))
     });
     let targets = |version: &Description, key: &str| {
         Vec::from_iter(

@@ -1,9 +1,10 @@
 //! The differences that a rollout of members applies, or seems to, and that none of its steps could notice.
 
-use super::Description;
 use super::differences::{assignments, unequal};
+use super::{Description, limits};
 use crate::model::Restart;
 use crate::service::Service;
+use sim::secrets::Mask;
 
 /// One such difference.
 #[non_exhaustive]
@@ -22,6 +23,7 @@ pub(super) fn of(versions: [&Description; 2], role: &str) -> Vec<Unnoticed> {
         return Vec::new();
     };
     let mut all = variables(versions, [old, new], role);
+    all.extend(settings(versions, [old, new], role));
     let policies = [old, new].map(|service| service.deployment.rules.restart);
     if policies[0] != policies[1] && policies[1] != Restart::Always {
         let why = format!("no step makes {role} end by itself, which its new `restart` is about");
@@ -38,6 +40,29 @@ pub(super) fn of(versions: [&Description; 2], role: &str) -> Vec<Unnoticed> {
         values: port,
     }));
     all
+}
+
+/// The changed settings of a known server that hogwash overrides, or that matter only beyond the load of a rollout.
+fn settings(versions: [&Description; 2], services: [&Service; 2], role: &str) -> Vec<Unnoticed> {
+    let [Some(old), Some(new)] = services.map(|service| service.instance().filter(|_| service.runs_server()))
+    else {
+        return Vec::new();
+    };
+    let told = [(versions[0], &old), (versions[1], &new)].map(|(version, instance)| {
+        Mask::of(&version.plan.secrets).conceal(&instance.config.told()).into_owned()
+    });
+    let unnoticed = |changed: limits::Changed| {
+        let name = &changed.name;
+        let why = if services[1].runs_package() && new.overrides(name) {
+            format!("hogwash overrides `{name}` of {role} on the host's package: add `--pull`")
+        } else if changed.may_tighten() {
+            format!("`{name}` of {role} is a limit that your load may reach, and the rollout's doesn't")
+        } else {
+            return None;
+        };
+        Some(Unnoticed { subject: format!("{role} {name}"), why, values: format!("{:?}", changed.values) })
+    };
+    limits::changed(&told).into_iter().filter_map(unnoticed).collect()
 }
 
 /// The changed variables that only a script of the image would read.

@@ -39,6 +39,7 @@ pub(super) fn read(name: &str, service: &Value, document: &Value) -> Result<Rule
         tmpfs,
         health_timeout,
         health_within,
+        is_watched: false,
         update_batch: update_batch(&service["deploy"]["update_config"]),
     })
 }

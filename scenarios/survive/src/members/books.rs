@@ -1,9 +1,10 @@
 //! The books of a change: each difference is judged, accepted by the user, or not judged. Only books that balance give a "yes".
+#![expect(clippy::disallowed_methods, reason = "the changed files are the host's")]
 
 use crate::setting;
 use import::change::Members;
 use judge::change::{fingerprint, with_fingerprint};
-use sim::plan::Plan;
+use sim::history::Digest;
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -57,7 +58,7 @@ impl Books {
             books.enter(&one.subject, &one.values, Some(one.why.clone()));
         }
         for (role, words) in members.roles.iter().zip(&members.differences) {
-            books.enter(role, &format!("{words} {}", start(&members.plans[1], role)), gap.map(str::to_owned));
+            books.enter(role, &format!("{words} {}", start(members, role)), gap.map(str::to_owned));
         }
         books
     }
@@ -111,9 +112,19 @@ impl Books {
     }
 }
 
-/// The command and variables of `role`, without the values of secrets.
-fn start(plan: &Plan, role: &str) -> String {
-    ["run", "env"].map(|key| setting(plan, &format!("{role}.{key}"))).join(" ")
+/// The new command and variables of `role`, without the values of secrets, and the digests of its changed files.
+fn start(members: &Members, role: &str) -> String {
+    let files = members.files.iter().filter(|file| file.service == role);
+    let digests =
+        files.filter_map(|file| Some(Digest::of(&std::fs::read(file.new.as_ref()?).ok()?).to_string()));
+    let keys = ["run", "env"].map(|key| setting(&members.plans[1], &format!("{role}.{key}")).to_owned());
+    Vec::from_iter(keys.into_iter().chain(digests)).join(" ")
+}
+
+/// What tells the whole change of `members` from others.
+pub(super) fn whole(members: &Members) -> String {
+    let starts = members.roles.iter().map(|role| start(members, role));
+    Vec::from_iter(members.differences.iter().cloned().chain(starts)).join("; ")
 }
 
 impl Reply {

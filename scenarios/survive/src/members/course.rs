@@ -11,18 +11,18 @@ use invariants::tolerances::FAILOVER_NS;
 use invariants::{Verdict, messages};
 use programs::clients::size;
 use scenarios::planner::rolling::Step;
-use scenarios::runner::RunReport;
-use sim::history::{Event, Fact, Hop, Id, Observer};
+use scenarios::runner::{LawReport, RunReport};
+use sim::history::{Event, Fact, Hop, Id, NodeIndex, Observer};
 use sim::plan::Plan;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The last seconds of a state, in which the system has had its time to settle. Later requests may be served by the next state.
-const SETTLED_NS: [u64; 2] = [6 * SECOND_NS, 2 * SECOND_NS];
+pub(super) const SETTLED_NS: [u64; 2] = [6 * SECOND_NS, 2 * SECOND_NS];
 /// Fewer failures or deliveries in that time may be chance.
 const TELLING: u64 = 3;
 /// The laws about failed requests. Stages compare those themselves, since a member that is away may fail some in both versions.
-const OF_REQUESTS: [&str; 5] = ["outages", "service", "errors", "retries", "resilience"];
+pub(super) const OF_REQUESTS: [&str; 5] = ["outages", "service", "errors", "retries", "resilience"];
 
 /// The kinds of harm, the most telling first.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -57,7 +57,7 @@ pub(super) struct Harm {
     pub(super) what: String,
     pub(super) evidence: Vec<String>,
     /// The number of requests or messages that it hits.
-    amount: u64,
+    pub(super) amount: u64,
     /// Whether only the reads after the last step have shown it.
     is_late: bool,
 }
@@ -97,6 +97,20 @@ pub(super) struct Course {
     /// By topic, how far the team's own messages could be followed.
     pub(super) routes: BTreeMap<String, Route>,
     pub(super) run: Option<String>,
+    /// What the new version has shown by itself afterwards.
+    pub(super) afresh: Afresh,
+}
+
+/// What the runs of the new version on empty disks have shown.
+#[derive(Default)]
+pub(super) struct Afresh {
+    /// Whether any had a fault.
+    pub(super) has_faults: bool,
+    /// A harm that the old version lacks, or has much less of, and the stored run that shows it.
+    pub(super) harm: Option<Harm>,
+    pub(super) run: Option<String>,
+    /// By its subject, why something isn't judged.
+    pub(super) gaps: BTreeMap<String, String>,
 }
 
 /// What is kept of a run's events.
@@ -113,6 +127,8 @@ pub(super) struct Observed {
     /// When the team's own messages were delivered.
     deliveries: Vec<u64>,
     pub(super) traffic: Traffic,
+    /// The nodes whose health check couldn't run, each with the index of the step.
+    pub(super) skipped_checks: Vec<(usize, NodeIndex)>,
 }
 
 pub(super) struct Recorder(pub(super) Arc<Mutex<Observed>>);
@@ -133,6 +149,9 @@ impl Observer for Recorder {
                 all.sizes.extend(size(*id).map(|bytes| (at_ns, bytes, Some(detail.clone()))));
             }
             Fact::Hop { step: Hop::Delivered | Hop::Taken, at_ns, .. } => all.deliveries.push(*at_ns),
+            Fact::Note { text } if text.contains(programs::CHECK_SKIPPED) => {
+                all.skipped_checks.extend(all.starts.last().map(|(index, _)| (*index, event.node)));
+            }
             _ => {}
         }
     }
@@ -151,6 +170,7 @@ impl Observed {
             sizes,
             deliveries,
             traffic,
+            skipped_checks: Vec::new(),
         }
     }
 
@@ -204,6 +224,7 @@ impl Observed {
             largest,
             routes: self.traffic.routes(&self.starts, self.rolled_out(steps, end_ns), end_ns),
             run: report.stored.as_ref().map(|stored| stored.name()),
+            afresh: Afresh::default(),
         }
     }
 
@@ -281,9 +302,18 @@ impl Observed {
     }
 
     /// The violations that became certain within a span.
-    fn violations(&self, report: &RunReport, [from_ns, to_ns]: [u64; 2]) -> Vec<Harm> {
+    fn violations(&self, report: &RunReport, span: [u64; 2]) -> Vec<Harm> {
+        self.violations_of(report.laws.iter().filter(|law| !OF_REQUESTS.contains(&law.law.name)), span)
+    }
+
+    /// The same for these `laws`.
+    pub(super) fn violations_of<'a>(
+        &self,
+        laws: impl Iterator<Item = &'a LawReport>,
+        [from_ns, to_ns]: [u64; 2],
+    ) -> Vec<Harm> {
         let mut harms = Vec::new();
-        for law in report.laws.iter().filter(|law| !OF_REQUESTS.contains(&law.law.name)) {
+        for law in laws {
             // A message's hops are its story. Other evidence is a list of events, which the run's page explains.
             let (name, lines) = (law.law.name, if law.law.name == messages::LAW.name { 12 } else { 0 });
             for one in law.finding.violations.iter().filter(|one| (from_ns..to_ns).contains(&one.at_ns)) {

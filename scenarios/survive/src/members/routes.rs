@@ -16,6 +16,8 @@ struct Message {
 #[derive(Default)]
 pub(super) struct Traffic {
     flows: BTreeSet<String>,
+    /// The topic and the name of each effect that the run has learned.
+    pub(super) effects: BTreeSet<(String, String)>,
     /// The topics whose messages show no effect that could be followed, and why.
     traceless: BTreeMap<String, String>,
     messages: BTreeMap<u64, Message>,
@@ -34,7 +36,7 @@ pub(super) struct Route {
     /// The indexes of the steps whose stages end with such a message.
     pub(super) lost_in: Vec<usize>,
     /// Whether a message is delivered while all nodes have their new version.
-    is_used: bool,
+    pub(super) is_used: bool,
     /// Whether the old version shows the same, without the change.
     is_as_usual: bool,
 }
@@ -43,6 +45,9 @@ impl Traffic {
     pub(super) fn observe(&mut self, event: &Event) {
         match &event.fact {
             Fact::Flow { topic, .. } => drop(self.flows.insert(topic.clone())),
+            Fact::FlowEffect { topic, effect, .. } => {
+                self.effects.insert((topic.clone(), effect.clone()));
+            }
             Fact::Unfollowed { topic, reason } | Fact::NoFlow { topic, reason } => {
                 self.traceless.entry(topic.clone()).or_insert_with(|| reason.clone());
             }
@@ -73,6 +78,15 @@ impl Traffic {
         let is_it =
             |(topic, total): &(String, String)| messages::is_about(shape, topic) && shape.ends_with(total);
         self.totals.iter().find(|(key, _)| is_it(key)).map(|(_, count)| *count)
+    }
+
+    /// The longest time between two sends, and that between two deliveries.
+    pub(super) fn pauses_ns(&self) -> [u64; 2] {
+        let longest = |time: fn(&Message) -> Option<u64>| {
+            let all = BTreeSet::from_iter(self.messages.values().filter_map(time));
+            all.iter().zip(all.iter().skip(1)).map(|(one, next)| next - one).max().unwrap_or(0)
+        };
+        [longest(|message| Some(message.sent_ns)), longest(|message| message.delivered_ns)]
     }
 
     /// Why the run has found no effect of the messages of `topic`, although it has seen them.

@@ -1,16 +1,18 @@
 //! The runs of one itinerary of steps: those of the new version, and the controls that show what the old one does anyway.
 
 use super::course::{Course, Harm, Kind, Observed, Recorder};
+use super::habits::Habits;
 use super::{Rehearsal, Stopped, certificates};
-use crate::SECOND_NS;
 use crate::system::{System, unshared};
 use crate::worse::Parts;
+use crate::{SECOND_NS, setting};
 use anyhow::{Result, bail, ensure};
 use import::change::Members;
 use programs::certificates::Succession;
 use scenarios::planner::rolling::{self, Step};
 use scenarios::runner::{self, Options, RunReport};
-use sim::plan::Plan;
+use sim::plan::{NodePlan, Plan};
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex};
 
@@ -30,6 +32,8 @@ pub(super) struct Trial<'a> {
     pub(super) keep: &'a dyn Fn(&mut Plan),
     /// Says what comes next.
     pub(super) tell: &'a dyn Fn(&str),
+    /// Those of the new version, once a harm has called for them.
+    pub(super) habits: &'a OnceCell<Habits>,
     /// Whether new containers get only the volumes of the old ones, as from Compose.
     pub(super) replaces: bool,
 }
@@ -41,12 +45,12 @@ pub(super) struct Tried {
 }
 
 impl Trial<'_> {
-    fn members(&self) -> &Members {
+    pub(super) fn members(&self) -> &Members {
         &self.rehearsal.members
     }
 
     /// Runs `plan`. The error says which limit has cut it short.
-    fn observe(
+    pub(super) fn observe(
         &self,
         mut plan: Plan,
         is_stored: bool,
@@ -75,7 +79,12 @@ impl Trial<'_> {
         plan.duration_ns = plan.disk.warm_ns + STEP_NS * (2 + steps.len() as u64);
         plan.faults = rolling::faults(&plan, steps, [plan.disk.warm_ns, plan.duration_ns]);
         let (observed, report, cut) = self.observe(plan, is_stored)?;
+        let (effects, unchecked) = (observed.traffic.effects.clone(), self.unchecked(&observed, steps));
         let mut course = observed.course(steps, &report);
+        course.unseen.extend(unchecked);
+        if !effects.is_empty() && Habits::may_explain(&course) {
+            self.habits()?.explain(&mut course, &effects);
+        }
         if let Some(cut) = cut {
             // What the earlier stages of the rollout have shown still holds. A rollback counts only as a whole.
             let last = course.stages.last().map_or(0, |stage| stage.index);
@@ -87,7 +96,31 @@ impl Trial<'_> {
         Ok(course)
     }
 
-    /// The same, with what clients make of the new certificates.
+    fn habits(&self) -> Result<&Habits> {
+        if let Some(habits) = self.habits.get() {
+            return Ok(habits);
+        }
+        (self.tell)("watching the new version without faults …");
+        let mut plan = self.members().plans[1].clone();
+        plan.duration_ns = plan.disk.warm_ns + 2 * STEP_NS;
+        plan.settings.insert(invariants::messages::POISON.to_owned(), false.to_string());
+        let (observed, report, cut) = self.observe(plan, false)?;
+        let has_failed = cut.is_some() || !report.broken().is_empty();
+        Ok(self.habits.get_or_init(|| Habits::of(observed.traffic, has_failed)))
+    }
+
+    /// Why a changed health check hasn't run in `steps`.
+    fn unchecked(&self, observed: &Observed, steps: &[Step]) -> Option<String> {
+        let plans @ [old, _] = &self.members().plans;
+        observed.skipped_checks.iter().find_map(|(index, node)| {
+            let NodePlan { name, role, .. } = old.nodes.get(node.0 as usize)?;
+            let [before, now] = plans.each_ref().map(|plan| setting(plan, &format!("{role}.health")));
+            (before != now && steps[*index] == Step::Forward(name.clone()))
+                .then(|| format!("the host lacks a program of the new health check of {role}: add `--pull`"))
+        })
+    }
+
+    /// The same as [`Self::run`], with what clients make of the new certificates.
     fn verified(&self, new: &Plan, steps: &[Step], is_stored: bool) -> Result<Course> {
         let mut course = self.run(new, steps, 0, is_stored)?;
         for (index, step) in steps.iter().enumerate() {
@@ -191,6 +224,21 @@ impl Trial<'_> {
     /// The part of the change without which the first harm of `tried` ends, or else the suspects.
     pub(super) fn blame(&self, Tried { course, controls }: &Tried) -> Result<Vec<String>> {
         let Some((stage, harm)) = course.first_harm() else { return Ok(Vec::new()) };
+        self.suspects(|plan| {
+            (self.tell)("taking a part of the change back …");
+            // Half of a change may be no valid system.
+            let Ok(mut own) = self.verified(&plan, &course.steps[..=stage.index], false) else {
+                return Ok(false);
+            };
+            Ok(match &harm.kind {
+                Kind::Effects(topic) => own.routes.remove(topic).is_some_and(|route| route.untallied == 0),
+                _ => own.is_free_of(harm, controls),
+            })
+        })
+    }
+
+    /// The part of the change without which the new version `cures` a harm, or else all that may cause it.
+    pub(super) fn suspects(&self, cures: impl Fn(Plan) -> Result<bool>) -> Result<Vec<String>> {
         let Members { plans, roles, files, is_single, .. } = self.members();
         let (plans, scratch) = (plans.each_ref(), tempfile::tempdir()?);
         let parts = Parts::between(plans, roles, files, *is_single);
@@ -202,17 +250,6 @@ impl Trial<'_> {
         if let Some(only) = parts.only(plans).filter(|_| releases.is_empty()) {
             return Ok(vec![only]);
         }
-        let cures = |plan: Plan| {
-            (self.tell)("taking a part of the change back …");
-            // Half of a change may be no valid system.
-            let Ok(mut own) = self.verified(&plan, &course.steps[..=stage.index], false) else {
-                return Ok(false);
-            };
-            Ok(match &harm.kind {
-                Kind::Effects(topic) => own.routes.remove(topic).is_some_and(|route| route.untallied == 0),
-                _ => own.is_free_of(harm, controls),
-            })
-        };
         Ok(match parts.blame(plans, scratch.path(), cures)? {
             Some((words, _)) => vec![words],
             None => releases

@@ -1,6 +1,7 @@
 //! The answers that the course of a rollout gives, in the forms of a survey.
 
-use super::books::{Books, Reply};
+use super::afresh::ROUND;
+use super::books::{Books, Reply, whole};
 use super::certificates;
 use super::course::{Course, Harm, Kind, Stage};
 use crate::answer::{Answer, Broken, CHANGE, Outcome};
@@ -18,6 +19,8 @@ use sim::fault::LEADER_OF;
 use std::collections::BTreeMap;
 
 const ROLLS_OUT: &str = "Can it roll out?";
+/// The runs of the new version by itself, as the end of a sentence.
+const AFRESH: &str = "if faults hit the new version";
 
 /// The result of a rehearsal. Only this module makes one, from the books of the change.
 #[non_exhaustive]
@@ -45,6 +48,7 @@ pub(super) fn order(step: &Step) -> String {
     match step {
         Step::Forward(node) => format!("replace {node}, and wait for health"),
         Step::Stop(node) => format!("stop {node} for a while"),
+        Step::Restart(node) => format!("restart {node}, and wait for health"),
         Step::Crash(target) => format!("let {} crash", subject(target)),
         Step::PowerLoss(nodes) => format!("cut the power of {}", nodes.join(" and ")),
         Step::Back(node) => format!("roll {node} back, and wait for health"),
@@ -59,6 +63,10 @@ fn question(step: &Step) -> (String, String) {
         Step::Stop(node) => {
             (Question::MemberAway.id(&["mixed"]), format!("if {node} stops during the rollout"))
         }
+        Step::Restart(node) => (
+            Question::MemberAway.id(&[&format!("restart-{node}")]),
+            format!("if {node} restarts after the rollout"),
+        ),
         Step::Crash(target) => (
             Question::MemberAway.id(&["afterwards"]),
             format!("if {} crashes after the rollout", subject(target)),
@@ -101,6 +109,10 @@ fn first<'a>(mut stages: impl Iterator<Item = &'a Stage>) -> Option<String> {
     stages.find_map(|stage| Some(headline(stage, stage.harms.first().filter(|_| stage.doubt.is_none())?)))
 }
 
+fn harm_afresh(course: &Course) -> Option<String> {
+    course.afresh.harm.as_ref().map(|harm| format!("{} {AFRESH}", harm.what))
+}
+
 impl Verdict {
     pub(super) fn of(course: &Course, members: &Members) -> Self {
         let requires_rollback = setting(&members.plans[1], "workload.require").contains("rollback");
@@ -108,7 +120,7 @@ impl Verdict {
         let back = || course.stages.iter().filter(|stage| is_back(&stage.step));
         let books = |is_wanted: &dyn Fn(&Step) -> bool| books(course, members, is_wanted);
         let of_rollout = books(&|step| !is_back(step));
-        let rolls_out = of_rollout.reply(first(forward()));
+        let rolls_out = of_rollout.reply(first(forward()).or(harm_afresh(course)));
         let is_undone = |stage: &&Stage| course.stages.last().is_some_and(|last| last.index == stage.index);
         // What the rollout has broken stays until the rollback's last step.
         let failure = first(back().filter(|stage| first(forward()).is_none() || is_undone(stage)));
@@ -132,10 +144,16 @@ impl Verdict {
         let known = stages.find_map(|stage| Some(headline(stage, stage.known.first()?)));
         answers.extend(known.map(|known| ("Warning:", format!("{known}, also without the change"))));
         let answers = answers.into_iter().map(|(label, answer)| (label.to_owned(), answer)).collect();
+        let of_stages = course.stages.iter().map(|stage| of_stage(course, stage, requires_rollback));
+        let afresh = (course.afresh.has_faults || course.afresh.harm.is_some()).then(|| {
+            let question = (Question::MemberAway.id(&["seeds"]), AFRESH.to_owned());
+            answer(course, question, course.afresh.harm.as_ref(), Severity::High)
+                .with_unseen(course.afresh.gaps.values().cloned())
+        });
         Self {
             summary: Summary { answers, ..Summary::default() },
             stages: overview(course, requires_rollback),
-            answers: course.stages.iter().map(|stage| of_stage(course, stage, requires_rollback)).collect(),
+            answers: of_stages.chain(afresh).collect(),
             unusable: course.obstacle.clone(),
             run: course.run.clone(),
             is_decided,
@@ -187,8 +205,12 @@ fn remarks(books: &Books, is_decided: bool) -> Vec<(&'static str, String)> {
 /// The books of the wanted steps.
 fn books(course: &Course, members: &Members, is_wanted: &dyn Fn(&Step) -> bool) -> Books {
     let mut books = Books::of(members, gap(course, is_wanted).as_deref());
+    let whole = whole(members);
     for (topic, route) in &course.routes {
-        books.enter(&format!("route {topic}"), &members.differences.join("; "), route.gap(topic));
+        books.enter(&format!("route {topic}"), &whole, route.gap(topic));
+    }
+    for (subject, why) in &course.afresh.gaps {
+        books.enter(subject, &whole, Some(why.clone()));
     }
     for node in members.plans[0].nodes.iter().filter(|node| members.roles.contains(&node.role)) {
         if let (Succession::Unknown(why), dates) = certificates::succession(members, &members.plans[1], node)
@@ -235,10 +257,11 @@ fn worse(course: &Course, gap: Option<&String>) -> String {
         Step::PowerLoss(_) => "a power loss".to_owned(),
         _ => "a member away".to_owned(),
     });
-    let mut tried = Vec::from_iter(away.chain(sizes));
+    let seeds = course.afresh.has_faults.then(|| format!("the faults of {ROUND} seeds"));
+    let mut tried = Vec::from_iter(away.chain(sizes).chain(seeds));
     tried.dedup();
     let tried = tried.join(", or with ");
-    match (first(course.stages.iter().filter(is_worse)), gap) {
+    match (first(course.stages.iter().filter(is_worse)).or(harm_afresh(course)), gap) {
         (Some(harm), _) => format!("yes. {harm}"),
         (None, Some(gap)) => format!("not known: {gap}"),
         (None, None) if tried.is_empty() => "not known: no changed service has met a fault".to_owned(),
@@ -246,20 +269,17 @@ fn worse(course: &Course, gap: Option<&String>) -> String {
     }
 }
 
-fn of_stage(course: &Course, stage: &Stage, requires_rollback: bool) -> Answer {
-    let (id, when) = question(&stage.step);
-    let severity = if is_back(&stage.step) && !requires_rollback { Severity::Low } else { Severity::High };
-    // The others mostly follow from the first.
-    let harm = stage.harms.first().filter(|_| stage.doubt.is_none());
+/// The answer to a [`question`].
+fn answer(course: &Course, (id, when): (String, String), harm: Option<&Harm>, severity: Severity) -> Answer {
     let broken = Vec::from_iter(harm.map(|harm| Broken {
         law: CHANGE.to_owned(),
         cause: cause(harm),
-        headline: headline(stage, harm),
+        headline: format!("{} {when}", harm.what),
         evidence: harm.evidence.clone(),
         is_outage: !matches!(harm.kind, Kind::Law(..) | Kind::Effects(_)),
         ..Broken::graded(severity)
     }));
-    let answer = Answer {
+    Answer {
         id,
         question: format!("the system works {when}"),
         outcome: if broken.is_empty() { Outcome::Survived } else { Outcome::Failed },
@@ -271,11 +291,17 @@ fn of_stage(course: &Course, stage: &Stage, requires_rollback: bool) -> Answer {
         back_ns: Some(0),
         is_back_in_time: true,
         ..Answer::default()
-    };
+    }
+}
+
+fn of_stage(course: &Course, stage: &Stage, requires_rollback: bool) -> Answer {
+    let severity = if is_back(&stage.step) && !requires_rollback { Severity::Low } else { Severity::High };
+    // The others mostly follow from the first.
+    let harm = stage.harms.first().filter(|_| stage.doubt.is_none());
     let is_last = course.stages.last().is_some_and(|last| last.index == stage.index);
     let stuck = stage.known.iter().find(|harm| harm.kind == Kind::Blocked);
     let stuck = stuck.map(|harm| format!("{}, also without the change", harm.what));
-    answer
+    answer(course, question(&stage.step), harm, severity)
         .with_unseen(stage.doubt.iter().chain(course.unseen.iter().filter(|_| is_last)).cloned().chain(stuck))
 }
 

@@ -17,6 +17,13 @@ impl Instance {
         !self.is_for_scripts(name) || words.any(|word| word == name) || self.start() != changed.start()
     }
 
+    /// Whether its start on the host's package gives the setting `name` a value that wins over the configured one.
+    pub fn overrides(&self, name: &str) -> bool {
+        let ends = self.product.entrypoint.lines().filter_map(|line| Some(line.rsplit_once("\"$@\" ")?.1));
+        let mut values = ends.filter_map(|end| Some(end.split_once(&format!("--{name} "))?.1));
+        values.any(|value| value.starts_with(char::is_alphanumeric))
+    }
+
     /// Whether the variable `name` is for scripts of its image that hogwash imitates only in part. Those name their variables
     /// after their product.
     fn is_for_scripts(&self, name: &str) -> bool {

@@ -7,6 +7,7 @@ use crate::cli::FuzzArgs;
 use crate::commands::survive::described::{Described, own_files};
 use crate::commands::survive::{Files, SurviveArgs, about, call, despite, judge, open, say, say_notes, show};
 use crate::exit::Exit;
+use crate::mapping::{self, Started};
 use crate::program::Program;
 use crate::run::software;
 use crate::survive::{Rollout, Survey};
@@ -15,6 +16,7 @@ use import::change::{Checkout, Description, Members};
 use import::{Charts, Images, Project, Selection};
 use scenarios::planner::rolling;
 use sim::description::Workload;
+use sim::description::map::Map;
 use sim::plan::Plan;
 use std::path::Path;
 use std::time::Instant;
@@ -80,7 +82,7 @@ fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Result<Versio
     check_ambiguity(system, from)?;
     let [mut old, mut new] = describe_both(program, [&earlier, arguments], &Charts::default())?;
     if let Some(checkout) = &checkout {
-        checkout.redirect(&mut old.plan);
+        old.seeded.iter_mut().chain([&mut old.plan]).for_each(|plan| checkout.redirect(plan));
         [&mut old, &mut new].into_iter().for_each(|version| checkout.store(&mut version.plan, false));
     }
     if !arguments.list {
@@ -93,7 +95,16 @@ fn read(program: &Program, arguments: &SurviveArgs, from: &str) -> Result<Versio
     let members = Members::compare(previous, &next, &own_files(program, &earlier));
     // What a file lacks for an application doesn't matter to a cluster.
     new.missing_application = None;
-    Ok(Versions { rehearsal: Rehearsal::new(members, program.stack.as_ref()), new, checkout })
+    let seeded = [old.seeded, std::mem::take(&mut new.seeded)];
+    Ok(Versions { rehearsal: Rehearsal::new(members, seeded, program.stack.as_ref()), new, checkout })
+}
+
+/// The map of `plan`, which is that of the version `described`, or else why it doesn't start.
+fn map_of(program: &Program, described: &Described, plan: &Plan) -> Result<Result<Map, String>> {
+    let (Started { mut map, .. }, unstarted) = mapping::start(program, plan)?;
+    // The author of a scenario has chosen its clients.
+    map.is_aimed = described.is_aimed || !described.is_mapped;
+    Ok(unstarted.map_or(Ok(map), |one| Err(format!("{} doesn't start: {}", one.node, one.why))))
 }
 
 pub(in crate::commands::survive) fn rehearse(
@@ -121,9 +132,18 @@ pub(in crate::commands::survive) fn rehearse(
     let ran = software::of(&programs::software(&plans[1], program.stack.as_ref()));
     notes.extend(crate::run::conclusion::summary(&ran));
     let keep = |plan: &mut Plan| checkout.iter().for_each(|checkout| checkout.store(plan, true));
-    let verdict = rehearsal.rehearse(&opened.system, from, &keep, &|line| say(program, line));
+    let map = |plan: &Plan| map_of(program, &opened.described, plan);
+    let verdict = rehearsal.rehearse(&opened.system, from, &keep, &map, &|line| say(program, line));
     let Verdict { summary, stages, answers, unusable, run, is_decided, .. } = match verdict {
-        Err(error) if error.is::<Stopped>() => return Ok(opened.stopped()),
+        Err(error) if error.is::<Stopped>() && opened.system.campaign.is_interrupted() => {
+            return Ok(Exit::Interrupted);
+        }
+        Err(error) if error.is::<Stopped>() => {
+            eprintln!(
+                "error: the change is not judged, since the time limit has ended its rollout: raise `--time-limit`"
+            );
+            return Ok(Exit::NothingRan);
+        }
         verdict => verdict?,
     };
     notes.extend(
