@@ -168,7 +168,7 @@ fn of_file(program: &Program, arguments: &ReviewArgs) -> Result<Result<Reviewed,
     set_seeds(arguments, &mut review, !has_seeds && !states(&source, "mitigation-seeds"));
     let (fleet, inputs, surveyed) =
         (&fleet::of_file(&review), &Inputs::default(), &surveyed::Surveyed::default());
-    let exposed = exposures::Exposed { fleet, inputs, surveyed, cases: &[], measured: &[] };
+    let exposed = exposures::Exposed { fleet, inputs, surveyed, cases: &[], measured: &[], blackouts: &[] };
     // The file's own bad changes stand for bad releases too.
     let is_replaced = |one: &Exposure| {
         review.events.iter().any(|event| event.cause == one.frequency.cause().or(Some(SharedCause::Config)))

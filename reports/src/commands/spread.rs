@@ -1,7 +1,7 @@
 //! Measures the three shared causes on a system, for `test` and `review`.
 
 use super::outputs;
-use super::survive::{self as survey, SurviveArgs, say};
+use super::survive::{self as survey, Opened, SurviveArgs, say};
 use crate::baseline::Acceptance;
 use crate::exit::Exit;
 use crate::finding::{Finding, Place, REPRODUCE, Report, Rule, in_repository, incomplete};
@@ -11,11 +11,11 @@ use anyhow::Result;
 use catalogue::spread::{Row, SharedCause, Standing, Trial, words};
 use serde_json::json;
 use sim::description::{Work, Workload};
+use sim::plan::NodePlan;
 use sim::text::{counted, harmless};
 use std::path::Path;
 use survive::spread::{self, LIMIT};
 use survive::start::Start;
-use survive::system::System;
 
 const TOO_FAR: &str = "One wrong value or one deadly request takes more replicas than the team allows.";
 
@@ -27,10 +27,12 @@ struct Measured {
     limit: Option<usize>,
 }
 
-/// Starts the system of `arguments`, which is found already, and measures the `causes`.
+/// Starts the system of `arguments`, which is found already, and measures the `causes`. Its nodes get the domains of those
+/// that are `placed`.
 fn measured(
     program: &Program,
     arguments: &SurviveArgs,
+    placed: &[NodePlan],
     causes: &[SharedCause],
 ) -> Result<Result<Measured, Exit>> {
     // Measured costs would give one seed other results on another host.
@@ -40,6 +42,10 @@ fn measured(
     let Some((mut opened, journal)) = survey::opened(program, arguments, str::to_owned)? else {
         return Ok(Err(Exit::NothingRan));
     };
+    for node in &mut opened.system.plan.nodes {
+        node.domains
+            .extend(placed.iter().filter(|one| one.name == node.name).flat_map(|one| one.domains.clone()));
+    }
     let plan = &opened.system.plan;
     let (name, workload) = (plan.scenario.clone(), Workload::of(&plan.settings));
     let limit = plan.settings.get(LIMIT).and_then(|most| most.parse().ok()).filter(|most| *most > 0);
@@ -57,9 +63,7 @@ fn measured(
         _ => opened.start_anew(program, &journal)?.map_err(|failure| opened.not_served(program, &failure)),
     };
     Ok(match start {
-        Ok(start) => {
-            Ok(Measured { name, rows: measure_started(program, &opened.system, &start, causes)?, limit })
-        }
+        Ok(start) => Ok(Measured { name, rows: measure_started(program, &opened, &start, causes)?, limit }),
         Err(exit) => Err(exit),
     })
 }
@@ -67,11 +71,11 @@ fn measured(
 /// Measures the `causes` on a system that serves.
 pub(super) fn measure_started(
     program: &Program,
-    system: &System<'_>,
+    opened: &Opened<'_>,
     start: &Start,
     causes: &[SharedCause],
 ) -> Result<Vec<Row>> {
-    spread::measure(system, start, causes, &|cause| {
+    spread::measure(&opened.system, start, &opened.lasting_folders(), causes, &|cause| {
         say(
             program,
             match cause {
@@ -90,7 +94,7 @@ pub(super) fn test(
     causes: &[SharedCause],
 ) -> Result<(Option<Exit>, Vec<SharedCause>)> {
     let arguments = &arguments.found(program)?;
-    let all = match measured(program, arguments, causes)? {
+    let all = match measured(program, arguments, &[], causes)? {
         Ok(all) => all,
         Err(exit) => return Ok((Some(exit), Vec::new())),
     };
@@ -209,11 +213,12 @@ impl Measured {
     }
 }
 
-/// The rows of the system of `arguments`, which is found already. It has none if hogwash sends no load to real programs.
+/// All rows of the system of `arguments`, which is found already, and whose nodes may be `placed` in domains. It has none if hogwash
+/// sends no load to real programs.
 pub(super) fn measure(
     program: &Program,
     arguments: &SurviveArgs,
-    causes: &[SharedCause],
+    placed: &[NodePlan],
 ) -> Result<Result<Vec<Row>, Exit>> {
-    Ok(measured(program, arguments, causes)?.map(|all| all.rows))
+    Ok(measured(program, arguments, placed, &SharedCause::ALL)?.map(|all| all.rows))
 }

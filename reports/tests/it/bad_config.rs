@@ -107,6 +107,33 @@ fn a_readiness_probe_stops_only_what_it_sees_and_a_configmap_passes_it_by() {
     assert_eq!(outcome(&row["remedies"][0]["then"]), ("stopped", 1), "{row:#}");
 }
 
+/// An entrypoint that writes the store's host to `FOLDER/host`, unless that file is there.
+const WRITES_ONCE: &str = r#"sed -i 's|os.environ\["STORE_HOST"\]|open("FOLDER/host").read()|' app.py
+    printf 'import os\nos.makedirs("FOLDER", exist_ok=True)\nif not os.path.exists("FOLDER/host"):\n' >first.py
+    printf '    open("FOLDER/host", "w").write(os.getenv("STORE_HOST", ""))\n' >>first.py
+    cat app.py >>first.py; mv first.py app.py"#;
+
+#[test]
+fn a_new_container_writes_its_configuration_anew_unless_that_is_on_a_volume() {
+    needs_programs!();
+    for (folder, expected) in [("/conf", ("all", 3)), ("/kept", ("harmless", 0))] {
+        let volume = r#"sed -i 's|"./limits.conf[^"]*"|/kept|' compose.yaml"#;
+        let row = row(&format!("{}\n{volume}\n{TEST} compose.yaml", WRITES_ONCE.replace("FOLDER", folder)));
+        assert_eq!(outcome_of(&row, "STORE_HOST of api gets a wrong host"), expected, "{folder}");
+    }
+}
+
+#[test]
+#[ignore = "slow: it rolls out a dozen values"]
+fn a_container_that_restarts_in_its_pod_writes_its_configuration_anew() {
+    needs_programs!();
+    let edit = r#"sed -i 's|value: store}|valueFrom: {configMapKeyRef: {name: hosts, key: store}}}|' k8s.yaml
+        printf -- '---\n{apiVersion: v1, kind: ConfigMap, metadata: {name: hosts}, data: {store: store}}\n' >>k8s.yaml"#;
+    let row =
+        row(&format!("{}\n{edit}\n{MANIFESTS}\n{TEST} k8s.yaml", WRITES_ONCE.replace("FOLDER", "/conf")));
+    assert_eq!(outcome_of(&row, "STORE_HOST in configmap/hosts of api gets a wrong host"), ("latent", 3));
+}
+
 #[test]
 fn a_system_without_settings_has_nothing_to_push() {
     needs_programs!();

@@ -3,6 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "tests run programs of the machine")]
 
 use serde_json::Value;
+use std::collections::BTreeSet;
 use std::process::Command;
 
 const SMALL: &str = include_str!("../files/review.toml");
@@ -209,6 +210,45 @@ fn the_built_in_review_simulates_all_three_causes() {
     let answer = Folder::new(&[]).answer("queue --seeds 1", 1);
     assert_eq!(rows(&answer), "power measured 3/3, config measured 3/3, poison measured 3/3");
     assert_eq!(answer["software"]["causes"], serde_json::json!([]));
+}
+
+#[test]
+fn each_built_in_review_has_an_event_for_each_shared_cause() {
+    use hogwash::review::{file::Review, library};
+    for (name, text) in library::BUILT_IN {
+        let review = Review::parse(text.as_bytes(), name, &system::ImageStack).unwrap();
+        let causes = BTreeSet::from_iter(review.events.iter().filter_map(|event| event.cause));
+        assert_eq!(causes.len(), 3, "{name}");
+    }
+}
+
+#[test]
+fn without_a_change_that_helps_the_first_thing_to_do_is_a_concrete_step() {
+    let useless = "[[mitigation]]\nname = 'a rack'\nwhy = 'None.'\nnodes.queue.domains.rack = 'own'\n";
+    let text = Folder::new(&[("ours.toml", &format!("{SMALL}\n{useless}"))]).hogwash("review ours.toml", 1);
+    has(&text, &["do first: see why the largest cause, power, costs so much: ", " replay "]);
+}
+
+#[test]
+#[ignore = "slow: it makes a review of programs"]
+fn a_review_has_the_power_row_of_test_and_counts_the_wait_for_a_person() {
+    needs_programs!();
+    let read = |name: &str| {
+        std::fs::read_to_string(format!("{}/tests/files/misconfigured/{name}", env!("CARGO_MANIFEST_DIR")))
+            .unwrap()
+    };
+    let compose = read("compose.yaml").replace("    restart: always\n", "");
+    let folder = Folder::new(&[
+        ("compose.yaml", &compose),
+        ("app.py", &read("app.py")),
+        ("limits.conf", &read("limits.conf")),
+    ]);
+    let answer = folder.answer(". --seeds 1", 0);
+    let row = &answer["rows"][0];
+    assert!(row["trials"][0]["event"] == "all hosts lose power" && row["trials"][0]["back"] == "no", "{row}");
+    assert!(row["remedies"][0]["change"].as_str().unwrap().contains("`restart: always`"), "{row}");
+    // The host or its zone is lost 0.656 times a year, and a person takes half an hour.
+    assert!((19.0..21.0).contains(&minutes(&answer, "stays down")), "{answer}");
 }
 
 #[test]

@@ -111,6 +111,15 @@ impl Description {
             .collect()
     }
 
+    /// For each role that is a container, the key `inherits` with which one like it takes its place.
+    pub fn lasting_folders(&self) -> BTreeMap<String, String> {
+        let own = |role: &String| Some((role.clone(), data::Data::of([self; 2], role).inherits()?));
+        BTreeSet::from_iter(self.plan.nodes.iter().map(|node| &node.role))
+            .into_iter()
+            .filter_map(own)
+            .collect()
+    }
+
     /// The version in which all roles run their `next`. Replicas get that one by one, unless the team says otherwise.
     #[must_use]
     pub fn next(mut self) -> Self {

@@ -11,7 +11,7 @@ use sim::stack::{ADDRESS, Stack};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The name of the change.
-const NAME: &str = "rollout";
+pub const NAME: &str = "rollout";
 const SECOND: u64 = 1_000_000_000;
 /// The keys that join a node to others. It keeps them through a change.
 pub const KEPT: [&str; 4] = ["aliases", "networks", "shared", ADDRESS];

@@ -63,6 +63,8 @@ pub struct Question {
     pub(crate) harms: Vec<Harm>,
     /// The nodes that an operator replaces, each batch once all are healthy again.
     pub(crate) batches: Vec<Vec<String>>,
+    /// Whether its faults give their nodes the [declared](scenarios::planner::rolling::declare) version.
+    pub(crate) is_rollout: bool,
     /// A digest of the steps of the operations that it is about.
     pub(crate) steps: String,
     /// See [`judge::Experiment`].
@@ -160,6 +162,7 @@ impl Question {
             spare: None,
             harms: Vec::new(),
             batches: Vec::new(),
+            is_rollout: false,
             steps: String::new(),
             topic: None,
             cost: 0,

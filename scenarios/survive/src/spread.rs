@@ -21,17 +21,20 @@ use crate::system::System;
 use anyhow::Result;
 use bench::Bench;
 use catalogue::spread::{Row, SharedCause, Standing};
+use std::collections::BTreeMap;
 
 /// The setting with the most replicas that one wrong value or one deadly request may take.
 pub const LIMIT: &str = "workload.spread-limit";
 
 /// A row for each of the `causes`, which share the time that is left. `tell` hears which one comes next.
+/// `lasting` has the key `inherits` of each role that is a container.
 ///
 /// # Errors
 /// Why a program can't run.
 pub fn measure(
     system: &System<'_>,
     start: &Start,
+    lasting: &BTreeMap<String, String>,
     causes: &[SharedCause],
     tell: &dyn Fn(SharedCause),
 ) -> Result<Vec<Row>> {
@@ -50,7 +53,7 @@ pub fn measure(
         tell(cause);
         rows.push(match cause {
             SharedCause::Power => power::row(&bench),
-            SharedCause::Config => config::row(&bench),
+            SharedCause::Config => config::row(&bench, lasting),
             SharedCause::Poison => poison::row(&bench),
         }?);
     }

@@ -84,11 +84,12 @@ pub(crate) fn plan(base: &Plan, questions: &[&Question], ready_ns: u64, wait_ns:
         let healed_ns = at_ns + question.length_ns;
         let to_ns = healed_ns.max(at_ns + stopped_ns(question, &roles)) + wait_ns.max(SETTLE_NS) + round_ns;
         let fault = u32::try_from(plan.faults.len()).ok().filter(|_| !question.harms.is_empty());
+        let name = if question.is_rollout { rolling::NAME.to_owned() } else { (number + 1).to_string() };
         for (part, harm) in question.harms.iter().enumerate() {
             let start_ns = at_ns + harm.after_ns;
             let lasts = harm.supervised.as_ref().is_some_and(stays_down);
             plan.faults.push(Fault {
-                name: format!("{}.{}", number + 1, part + 1),
+                name: format!("{name}.{}", part + 1),
                 start_ns,
                 end_ns: if lasts { to_ns + GAP_NS } else { start_ns + harm.length_ns },
                 after: None,

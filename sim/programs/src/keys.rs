@@ -326,7 +326,7 @@ pub(crate) const PROGRAM: &[Setting] = &[
     },
     text(
         INHERITS,
-        "set by hogwash for a change that replaces a container: the only folders that outlive it, as `OLD:NEW`, separated by spaces",
+        "set by hogwash for a change that replaces a container, or for each start of one in a pod: the only folders that outlive it, as `OLD:NEW`, separated by spaces",
     ),
     text("next", "the command of its next version, which `survive` upgrades to and rolls back"),
     text("next-during", "when a process that starts runs `next`, such as `20s..50s`"),

@@ -1,12 +1,14 @@
 //! The first screen of a review, for the terminal and the page: one verdict, one sentence, one picture, the three shared causes, and
 //! what to do first.
 
-use super::picture::{Bar, Picture, Sort, risk};
-use super::rows::RowWords;
+use super::picture::{Picture, Sort, risk};
+use super::rows::{self, RowWords};
 use super::software::{self, amount};
 use super::{YEAR, limit, verdict, years};
 use crate::answer::{Answer, ClaimAnswer, ClaimVerdict, Idle, MitigationAnswer};
 use crate::file::{Measure, USUAL_CLAIM, USUAL_LOSS_CLAIM};
+use catalogue::spread::{Remedy, Row, Standing, words};
+use sim::text::quoted;
 
 /// A change that saves a smaller share of the downtime isn't the first thing to do.
 const SAVED_LEAST: f64 = 0.05;
@@ -58,7 +60,7 @@ impl<'a> Opening<'a> {
             sentence: format!("{subject} {}, {}", found(shown, answer, &picture), against(claim, answer)),
             rows: answer.rows.iter().map(|row| RowWords::of(row, answer, call)).collect(),
             idle: answer.software.grounds.idle.iter().map(idle).collect(),
-            first: first(answer, &picture),
+            first: first(answer, &picture, call),
             picture,
         })
     }
@@ -119,7 +121,7 @@ fn idle(Idle { name, why, saved_hours }: &Idle) -> String {
 }
 
 /// The change that prevents most losses of data, or else saves most downtime. Two changes must do clearly more than one.
-fn first(answer: &Answer, picture: &Picture) -> String {
+fn first(answer: &Answer, picture: &Picture, call: &str) -> String {
     if answer.made < answer.runs {
         return "run the same command again, which continues from here".to_owned();
     }
@@ -135,20 +137,51 @@ fn first(answer: &Answer, picture: &Picture) -> String {
             one.names.join(" and ")
         );
     }
+    let prevents_loss = |row: &'_ Row| {
+        let remedy = rows::helpful(row).filter(|one| one.then.losses.writes == 0)?;
+        (row.worst()?.losses.writes > 0).then(|| remedy.change.clone())
+    };
+    if let Some(change) = answer.rows.iter().find_map(prevents_loss) {
+        return format!("{change}, which prevents the loss of data that a run showed");
+    }
     let tried = best(|one| -one.down_hours.value).map(|one| (one.names.join(" and "), -one.down_hours.value));
     let advised =
         answer.software.advice.iter().filter_map(|one| Some((one.name.clone(), one.hours.value()?)));
     let least = SAVED_LEAST * answer.down_hours.value().unwrap_or(0.0);
     match tried.into_iter().chain(advised).max_by(|one, other| one.1.total_cmp(&other.1)) {
         Some((name, hours)) if hours > least => format!("{name}, which saves {} a year", amount(hours)),
-        _ => match picture.bars.iter().find(|bar| bar.sort == Sort::Part) {
-            Some(Bar { name, .. }) if answer.has_file() && answer.mitigations.is_empty() => {
-                format!("try a `[[mitigation]]` against the largest cause: {name}")
-            }
-            Some(Bar { name, .. }) => format!(
-                "look into the largest cause, against which nothing that was tried helps much: {name}"
-            ),
-            None => "nothing that the runs show".to_owned(),
-        },
+        _ => next_step(answer, picture, call),
+    }
+}
+
+/// What to do if no change saves much of the total: what has helped against the largest shared cause, or else what tells more.
+fn next_step(answer: &Answer, picture: &Picture, call: &str) -> String {
+    let parts = || picture.bars.iter().filter(|bar| bar.sort == Sort::Part);
+    let mut all = Vec::from_iter(&answer.rows);
+    all.sort_by_key(|row| parts().position(|bar| bar.name == row.cause.word()).unwrap_or(usize::MAX));
+    let tried = |row: &&Row| {
+        let Remedy { change, then } = rows::helpful(row).filter(|_| row.standing == Standing::Measured)?;
+        Some(format!("{change}; in the run of {}, {}", row.cause.word(), rows::changed(row.worst()?, then)))
+    };
+    if let Some(change) = all.iter().find_map(tried) {
+        return change;
+    }
+    let Some(largest) = parts().next() else { return "nothing that the runs show".to_owned() };
+    let (name, row) = (&largest.name, all.into_iter().find(|row| row.cause.word() == largest.name));
+    let own = answer.events.iter().find(|event| event.name == *name).and_then(|event| event.replay.as_ref());
+    match (row.and_then(words::untried), row.and_then(|row| row.worst()?.run.as_ref()).or(own)) {
+        (Some(change), _) => {
+            format!("{change}; that wasn't tried, but is aimed at the largest cause: {name}")
+        }
+        _ if answer.has_file() && answer.mitigations.is_empty() => {
+            format!("try a `[[mitigation]]` against the largest cause: {name}")
+        }
+        (_, Some(run)) if !largest.is_guessed => {
+            format!("see why the largest cause, {name}, costs so much: {call} replay {}", quoted(run))
+        }
+        _ => format!(
+            "count in your incident log how often and for how long this happens, and give that in {}: {name}",
+            if answer.has_file() { "the review file" } else { "`--inputs`" }
+        ),
     }
 }

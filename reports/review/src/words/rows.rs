@@ -2,7 +2,7 @@
 
 use super::software::amount;
 use crate::answer::Answer;
-use catalogue::spread::{Back, Remedy, Row, Standing, Trial, words};
+use catalogue::spread::{Back, Remedy, Row, SharedCause, Standing, Trial, words};
 use sim::text::{counted, quoted};
 
 /// A change that leaves a larger share of a run's downtime doesn't help.
@@ -28,7 +28,7 @@ impl RowWords {
             return Self { cause, event: absence(row), ..Self::default() };
         };
         let standing = if row.standing == Standing::Measured { "measured" } else { "assumed" };
-        let remedy = match row.remedies.iter().find(|one| helps(worst, &one.then)) {
+        let remedy = match helpful(row) {
             Some(Remedy { change, then }) => format!("helps most: {change}; then {}", changed(worst, then)),
             None if row.best_remedy().is_some() => "no change that was tried helps much".to_owned(),
             None => words::advice(row)
@@ -37,7 +37,13 @@ impl RowWords {
         };
         // A review's own run has only the beginning and the end of its event.
         let own = answer.events.iter().find(|event| event.name == worst.event && event.runs > 0);
-        let lasting = own.map(|event| format!(", for {}", amount(event.hours))).unwrap_or_default();
+        let lasting = own.map(|event| format!(", for {}", amount(event.hours)));
+        let of_power = answer.events.iter().filter(|one| one.cause == Some(SharedCause::Power));
+        let longest =
+            of_power.map(|one| one.hours).reduce(f64::max).filter(|_| row.cause == SharedCause::Power);
+        let longest =
+            longest.map(|hours| format!(", for seconds here and up to {} in the total", amount(hours)));
+        let lasting = lasting.or(longest).unwrap_or_default();
         let back = match worst.back {
             Back::Unaided(_) if own.is_some() => format!("{}, once that was over", back(worst)),
             _ => back(worst),
@@ -75,6 +81,11 @@ fn is_modelled(trial: &Trial) -> bool {
     trial.run.is_none() && trial.losses.sent == 0
 }
 
+/// The change that has helped most against the worst run of `row`, if one clearly has.
+pub(super) fn helpful(row: &Row) -> Option<&Remedy> {
+    row.remedies.iter().find(|one| row.worst().is_some_and(|worst| helps(worst, &one.then)))
+}
+
 /// Whether the run `then` is better by more than chance makes it.
 fn helps(before: &Trial, then: &Trial) -> bool {
     let is_clear = then.fallen() < before.fallen()
@@ -85,7 +96,7 @@ fn helps(before: &Trial, then: &Trial) -> bool {
 }
 
 /// What is better in the run `then`.
-fn changed(before: &Trial, then: &Trial) -> String {
+pub(super) fn changed(before: &Trial, then: &Trial) -> String {
     match () {
         () if then.fallen() < before.fallen() => words::fallen(then),
         () if then.losses.writes == 0 && before.losses.writes > 0 => "nothing confirmed was lost".to_owned(),

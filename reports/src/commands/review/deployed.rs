@@ -43,7 +43,7 @@ pub(super) struct Context<'a> {
     pub(super) given: &'a Inputs,
     pub(super) surveyed: &'a Surveyed,
     pub(super) ready_ns: u64,
-    /// What wrong values and deadly requests did to the programs.
+    /// What the shared causes did to the programs.
     pub(super) measured: &'a [Row],
     pub(super) idle: &'a [IdleSafeguard],
 }
@@ -267,6 +267,8 @@ impl<'a> Entrance<'a> {
             surveyed: self.context.surveyed,
             cases,
             measured: self.measured(),
+            // Kubernetes starts its pods again, and the containers of a compose file share one host.
+            blackouts: if self.fleet.hosts.is_empty() { &exposures::BLACKOUTS[..2] } else { &[] },
         }
     }
 

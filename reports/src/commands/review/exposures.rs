@@ -1,7 +1,7 @@
 //! The bad changes and the poison that a fleet can get, and how they share the work with runs.
 
 use super::surveyed::Surveyed;
-use catalogue::spread::{self, Row, SharedCause, Trial};
+use catalogue::spread::{self, Losses, Row, SharedCause, Trial};
 use programs::cluster::{Cause, Flaw, Fleet, Workload};
 use review::deployed::{frequency_of, subject};
 use review::file::{FLAWS, Frequency, Inputs};
@@ -17,6 +17,8 @@ const RELEASES: [&str; 2] = ["bad-release", "bad-store-release"];
 const CONFIG: &str = "bad-configmap";
 const SETTING: &str = "bad-setting";
 const POISON: &str = "poison";
+/// The kinds of event that take the power of all containers, if these share one host.
+pub(super) const BLACKOUTS: [&str; 3] = ["host-lost", "zone-lost", "cluster-restart"];
 
 /// The frequency of the bad releases of `workload`. One that names it holds whether it is a store or not.
 fn releases(inputs: &Inputs, workload: &Workload) -> Option<Frequency> {
@@ -67,8 +69,10 @@ pub(super) struct Exposed<'a> {
     pub(super) inputs: &'a Inputs,
     pub(super) surveyed: &'a Surveyed,
     pub(super) cases: &'a [Case],
-    /// What wrong values and deadly requests did to its programs.
+    /// What the shared causes did to its programs.
     pub(super) measured: &'a [Row],
+    /// Those of the [`BLACKOUTS`] that take all its containers.
+    pub(super) blackouts: &'a [&'static str],
 }
 
 impl<'a> Exposed<'a> {
@@ -196,6 +200,27 @@ pub(super) fn down_hours(exposed: Exposed<'_>, changed: &Fleet) -> f64 {
     with(exposed, changed).iter().map(Exposure::down_hours).sum()
 }
 
+/// The wait for a person after each blackout, if the row of power shows that the system doesn't come back by itself.
+fn staying_down(Exposed { inputs, measured, blackouts, .. }: Exposed<'_>) -> Option<Exposure> {
+    let worst = measured.iter().find(|row| row.cause == SharedCause::Power)?.worst()?;
+    let all = blackouts.iter().filter_map(|kind| inputs.frequency(kind));
+    let commonest = all.clone().max_by(|one, other| one.rate.per_year.total_cmp(&other.rate.per_year))?;
+    let per_year = all.map(|one| one.rate.per_year).sum();
+    let mut frequency = inputs.frequency("crash")?.clone();
+    (frequency.kind, frequency.name, frequency.rate) =
+        (BLACKOUTS[2], "it stays down after a power loss", commonest.rate);
+    let is_guess = frequency.has_guess() && !inputs.counts_guesses;
+    (worst.losses.lasting_share > 0.0 && per_year > 0.0).then(|| Exposure {
+        frequency,
+        place: "all hosts".to_owned(),
+        flaw: software::MEASURED,
+        per_year,
+        standing: if is_guess { Standing::Guessed } else { Standing::Headline },
+        // The blackouts themselves have what is lost.
+        outcome: software::measured(&Losses { writes: 0, ..worst.losses }),
+    })
+}
+
 /// The share of a logged outage that is left with the safeguards which `changed` adds to `fleet`.
 fn share_left(fleet: &Fleet, changed: &Fleet, kind: &str, cause: Cause<'_>, seconds: u64) -> f64 {
     if fleet == changed || !(RELEASES.contains(&kind) || [SETTING, POISON].contains(&kind)) {
@@ -265,5 +290,6 @@ fn played(exposed: Exposed<'_>, fleet: &Fleet, sources: &[Source<'_>]) -> Vec<Ex
             }
         }
     }
+    all.extend(staying_down(exposed));
     all
 }

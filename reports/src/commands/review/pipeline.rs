@@ -1,6 +1,6 @@
 //! `hogwash review` of a pipeline. It has no requests whose share could be counted, so its total follows from the three rows.
 
-use super::exposures::{self, Exposed};
+use super::exposures::{self, BLACKOUTS, Exposed};
 use super::surveyed::Surveyed;
 use super::{Reviewed, fleet, records, rows, stated};
 use crate::cli::ReviewArgs;
@@ -63,7 +63,7 @@ pub(super) fn review(
     let survey = super::as_survey(arguments, &inputs).at(entry);
     let mut limited = survey.clone();
     limited.campaign.time_limit = arguments.campaign.time_limit;
-    let measured = match spread::measure(program, &limited, &SharedCause::ALL)? {
+    let measured = match spread::measure(program, &limited, &[])? {
         Ok(rows) => rows,
         Err(exit) => return Ok(Err(exit)),
     };
@@ -76,7 +76,8 @@ pub(super) fn review(
     let inputs =
         inputs.with_outages_of(&Vec::from_iter(deployed.way.iter().flat_map(|stop| stop.roles.clone())));
     let (fleet, surveyed) = (&fleet::of_plan(&plan, &deployed.way, &inputs), &Surveyed::default());
-    let exposed = Exposed { fleet, inputs: &inputs, surveyed, cases: &[], measured: &measured };
+    let exposed =
+        Exposed { fleet, inputs: &inputs, surveyed, cases: &[], measured: &measured, blackouts: &BLACKOUTS };
     software.exposures = [of_power(&inputs, power), exposures::all(exposed)].concat();
     let review = deployed.review_with(&inputs, &software, &plan);
     let mut review = review.context("no event can happen: all have the frequency 0")?;
@@ -163,16 +164,12 @@ fn deployed(plan: &Plan, inputs: &Inputs, measured: &[Row]) -> (Deployed, Softwa
 
 /// The losses of its host: nothing runs while they last, and then it goes as in the run with `power`.
 fn of_power(inputs: &Inputs, power: &Trial) -> Vec<Exposure> {
-    let help_hours =
-        inputs.frequency("crash").and_then(|one| one.lasting).map_or(0.0, |one| one.hours_mean());
-    let after_seconds = power.losses.down_seconds + power.losses.lasting_share * help_hours * 3_600.0;
     let outcome = Outcome {
         lost: power.losses.writes,
-        down_after_seconds: after_seconds,
+        down_after_seconds: power.losses.down_seconds,
         ..software::outcome(2, &[(0..2, 1.0)])
     };
-    let frequencies =
-        ["host-lost", "zone-lost", "cluster-restart"].into_iter().filter_map(|kind| inputs.frequency(kind));
+    let frequencies = BLACKOUTS.into_iter().filter_map(|kind| inputs.frequency(kind));
     let exposure = |frequency: &review::file::Frequency| Exposure {
         frequency: {
             let mut own = frequency.clone();

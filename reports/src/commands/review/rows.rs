@@ -6,9 +6,6 @@ use programs::cluster::{Fleet, Safeguard};
 use review::answer::{Answer, Figure, Saving};
 use review::software::{self, Exposure, MEASURED};
 
-/// The causes that a survey's runs measure for a review. Its own runs have power.
-pub(super) const OF_SOFTWARE: [SharedCause; 2] = [SharedCause::Config, SharedCause::Poison];
-
 /// Gives `answer` the rows that its own runs haven't, and the advice that follows from the `measured` ones.
 pub(super) fn complete(answer: &mut Answer, exposed: Exposed<'_>, measured: &[Row]) {
     let (own, all) = (std::mem::take(&mut answer.rows), exposures::all(exposed));
@@ -16,6 +13,8 @@ pub(super) fn complete(answer: &mut Answer, exposed: Exposed<'_>, measured: &[Ro
         let [measured, own] =
             [measured, &own].map(|rows| rows.iter().find(|row| row.cause == cause).cloned());
         let measured = measured.filter(|row| row.standing != Standing::Assumed);
+        // The review's own runs of programs start all of them again with their power, which Docker doesn't.
+        let own = own.filter(|_| cause != SharedCause::Power || measured.is_none());
         let known = measured.clone().filter(|row| row.standing != Standing::NotJudged).or(own).or(measured);
         known.or_else(|| assumed(exposed, &all, cause)).unwrap_or_else(|| {
             let has_event = answer.events.iter().any(|event| event.cause == Some(cause));
@@ -38,8 +37,9 @@ fn saving(row: &Row, exposed: Exposed<'_>, all: &[Exposure]) -> Option<Saving> {
     let is_of_worst = |one: &&Exposure| {
         one.flaw == MEASURED
             && one.frequency.cause() == Some(row.cause)
-            && exposed.roles_at(&one.place).iter().any(|role| worst.roles.contains(role))
-            && one.outcome == software::measured(&worst.losses)
+            && (row.cause == SharedCause::Power
+                || exposed.roles_at(&one.place).iter().any(|role| worst.roles.contains(role))
+                    && one.outcome == software::measured(&worst.losses))
     };
     let saved = |one: &Exposure| {
         one.down_hours() - Exposure { outcome: software::measured(&then.losses), ..one.clone() }.down_hours()

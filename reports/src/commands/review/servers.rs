@@ -1,6 +1,6 @@
 //! `hogwash review` of a cluster's compose file or scenario: its real servers run under the built-in client.
 
-use super::exposures::{self, Exposed};
+use super::exposures::{self, BLACKOUTS, Exposed};
 use super::surveyed::Surveyed;
 use super::{Reviewed, Simulation, as_survey, campaign, file_name, fleet, folder, records, rows, set_seeds};
 use crate::cli::ReviewArgs;
@@ -27,6 +27,7 @@ use sim::duration_text::readable;
 use sim::history::{Digest, Event, Observer};
 use sim::plan::Plan;
 use sim::text::harmless;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -90,14 +91,17 @@ pub(super) fn review(
     let mut survey = as_survey(arguments, &inputs).at(without_zones(&entry));
     survey.campaign.time_limit =
         campaign.time_left().and_then(|left| u64::try_from(left.as_nanos() / 2 + 1).ok());
+    let mut placed = servers.review.topology.plan_nodes();
+    let feeds = BTreeSet::from_iter(placed.iter().filter_map(|node| node.domains.get("power"))).len();
+    placed.retain(|_| feeds > 1);
     // A merge measures them. Where they can't be measured, the model stands in, and the rows say so.
     let measured = match arguments.campaign.shard {
-        None => spread::measure(program, &survey, &rows::OF_SOFTWARE)?.unwrap_or_default(),
+        None => spread::measure(program, &survey, &placed)?.unwrap_or_default(),
         Some(_) => Vec::new(),
     };
     let (fleet, surveyed) = (&fleet::of_clusters(&servers), &Surveyed::default());
-    let exposed =
-        Exposed { fleet, inputs: &inputs, surveyed, cases: &[], measured: &by_cluster(&servers, &measured) };
+    let (own, blackouts) = (&by_cluster(&servers, &measured), &BLACKOUTS[if feeds > 1 { 2 } else { 1 }..]);
+    let exposed = Exposed { fleet, inputs: &inputs, surveyed, cases: &[], measured: own, blackouts };
     let software = servers.expose(exposures::all(exposed));
     let simulation = Simulation {
         program,
@@ -145,7 +149,7 @@ fn servers(
 
 /// Offers the product's own setting by which members confirm only what is on disk, or says why it isn't tried.
 fn offer_syncs(servers: &mut Servers, plan: &Plan, software: &[programs::Software]) {
-    let (mut title, mut settings) = ("", std::collections::BTreeMap::new());
+    let (mut title, mut settings) = ("", plan.settings.clone());
     for role in &servers.roles {
         let version = software.iter().find(|one| one.role == *role).and_then(|one| one.version.as_deref());
         let durable = match Durable::of(&plan.settings, role, version) {
@@ -154,12 +158,9 @@ fn offer_syncs(servers: &mut Servers, plan: &Plan, software: &[programs::Softwar
             None => continue,
         };
         title = durable.title;
-        for (key, words) in durable.appended {
-            let name = format!("{role}.{key}");
-            let own = plan.settings.get(&name).map_or("", String::as_str);
-            settings.insert(name, format!("{own} {words}").trim_start().to_owned());
-        }
+        durable.apply(&mut settings, role);
     }
+    settings.retain(|name, value| plan.settings.get(name) != Some(value));
     if !settings.is_empty() {
         servers.offer(format!("`{title}`"), "A confirmation waits for the disk.", settings);
     }

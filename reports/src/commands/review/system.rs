@@ -3,13 +3,14 @@
 use super::deployed::{Context, Entrance};
 use super::needs::{self, Way};
 use super::records::{self, with_keys};
-use super::{Reviewed, as_survey, rows, shards, stated};
+use super::{Reviewed, as_survey, shards, stated};
 use crate::cli::ReviewArgs;
 use crate::commands::spread;
 use crate::commands::survive::{Opened, SurviveArgs, again, opened, say};
 use crate::exit::Exit;
 use crate::program::Program;
 use anyhow::{Context as _, Result, bail, ensure};
+use catalogue::spread::SharedCause;
 use programs::cluster::Setup;
 use review::file::Inputs;
 use review::words;
@@ -88,7 +89,7 @@ pub(super) fn review(
     let mut measured = Vec::new();
     if arguments.campaign.shard.is_none() && ways.iter().any(|way| !way.subject.has_stand_ins) {
         opened.system.campaign = campaign.share(2);
-        measured = spread::measure_started(program, &opened.system, &start, &rows::OF_SOFTWARE)?;
+        measured = spread::measure_started(program, &opened, &start, &SharedCause::ALL)?;
     }
     let (measured, idle, ready_ns) = (&measured, opened.idle_safeguards(), start.ready_ns);
     let entrances = ways.iter().enumerate().map(|(index, way)| {

@@ -75,6 +75,12 @@ impl Opened<'_> {
         &self.described.idle
     }
 
+    /// For each role that is a container, the folders that outlive it.
+    pub(crate) fn lasting_folders(&self) -> std::collections::BTreeMap<String, String> {
+        import::change::Description::new(self.described.plan.clone(), self.described.declared.clone())
+            .lasting_folders()
+    }
+
     /// Runs it without faults, and measures its costs.
     pub(crate) fn start_anew(
         &mut self,

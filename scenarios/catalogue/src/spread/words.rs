@@ -148,12 +148,20 @@ pub fn remedy(Remedy { change, then }: &Remedy) -> String {
 
 /// The change that helps most, or else what can be said in its place. `None` if nothing needs help.
 pub fn advice(row: &Row) -> Option<String> {
-    let worst = row.worst()?;
     if let Some(best) = row.best_remedy() {
         return Some(format!("helps most: {}", remedy(best)));
     }
+    let useless = (!row.remedies.is_empty()).then(|| {
+        format!("tried, and no help: {}", listed(row.remedies.iter().map(|one| one.change.clone()).collect()))
+    });
+    untried(row).map(|change| format!("not tried: {change}")).or(useless)
+}
+
+/// A change against the carrier of the worst run of `row`, which hogwash can't apply to the programs.
+pub fn untried(row: &Row) -> Option<&'static str> {
+    let worst = row.worst()?;
     let mut carriers = worst.falls.iter().flat_map(|fall| fall.again.iter().chain(&fall.carrier));
-    let untried = carriers.find_map(|carrier| match carrier {
+    carriers.find_map(|carrier| match carrier {
         Carrier::Redelivery(_) => Some("limit the deliveries of a message, and set it aside after those"),
         Carrier::Store(_) => {
             Some("let a replica start and serve without a stored entry that it can't process")
@@ -166,11 +174,7 @@ pub fn advice(row: &Row) -> Option<String> {
             Some("keep a backup outside the replicas, since they all get the same writes")
         }
         _ => None,
-    });
-    let useless = (!row.remedies.is_empty()).then(|| {
-        format!("tried, and no help: {}", listed(row.remedies.iter().map(|one| one.change.clone()).collect()))
-    });
-    untried.map(|change| format!("not tried: {change}")).or(useless)
+    })
 }
 
 /// What stands in place of the runs of a row without any.

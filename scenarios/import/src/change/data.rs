@@ -3,7 +3,7 @@
 //! A new container finds its predecessor's data only if it looks in the same folder of the same volume. The path at which it
 //! mounts the volume may change. Compose also passes anonymous volumes on to the new container, and Kubernetes doesn't.
 
-use super::Description;
+use super::{Description, joined};
 use crate::files;
 use crate::model::{Mount, Source};
 use judge::change::{Kind, Version};
@@ -170,9 +170,9 @@ impl<'a> Data<'a> {
         (kept, moved)
     }
 
-    /// The folders that outlive a member's container when Compose replaces it: each in the old one, and in the new. `None` if
-    /// it is no container.
-    pub(super) fn passed_on(&self) -> Option<Vec<[String; 2]>> {
+    /// The folders that outlive a member's container when it is replaced, as the key `inherits` has them. `None` if it is no
+    /// container.
+    pub(super) fn inherits(&self) -> Option<String> {
         let [old, new] = self.versions.map(|version| version.declared.service(self.role));
         let (services, mut folders) = ([old?, new?], self.common());
         // The host's package may have the data elsewhere than the image.
@@ -187,7 +187,7 @@ impl<'a> Data<'a> {
         let is_open = |own: &&str| folders.iter().flatten().all(|folder| !Path::new(own).starts_with(folder));
         let own = Vec::from_iter(own.filter(is_open).map(|folder| [folder; 2].map(str::to_owned)));
         folders.extend(own);
-        Some(BTreeSet::from_iter(folders).into_iter().collect())
+        Some(joined(&Vec::from_iter(BTreeSet::from_iter(folders).iter().map(|pair| pair.join(":")))))
     }
 
     /// The new version's [`volumes`], each with the name that it has in the old version, or else with one that is new.

@@ -2,7 +2,7 @@
 
 use super::data::Data;
 use super::differences::Differences;
-use super::{ChangedFile, Description, Unnoticed, account, joined, unnoticed, with_own_secrets};
+use super::{ChangedFile, Description, Unnoticed, account, unnoticed, with_own_secrets};
 use crate::Project;
 use crate::service::Service;
 use scenarios::planner::rolling::KEPT;
@@ -87,9 +87,8 @@ impl Members {
             all.unnoticed.extend(unnoticed::of([old, new], role));
             // If only the content of a mounted file differs, the old container is restarted.
             let is_replaced = has_settings || is_renamed;
-            if let Some(folders) = Data::of([old, new], role).passed_on().filter(|_| is_replaced) {
-                let pairs = Vec::from_iter(folders.iter().map(|pair| pair.join(":")));
-                all.replacements.insert(format!("{role}.inherits"), joined(&pairs));
+            if let Some(folders) = Data::of([old, new], role).inherits().filter(|_| is_replaced) {
+                all.replacements.insert(format!("{role}.inherits"), folders);
             }
             if !words.is_empty() && old.replicas(role) > 0 && new.replicas(role) > 0 {
                 all.roles.insert(role.to_owned());

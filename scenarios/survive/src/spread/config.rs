@@ -13,6 +13,7 @@ use catalogue::spread::{Reach, Remedy, Row, SharedCause, Standing, Trial, Unjudg
 use choice::{Mistake, Settings};
 use push::Pusher;
 use route::Deployment;
+use std::collections::BTreeMap;
 
 /// The wrong values that are tried without a time limit.
 const TRIED: usize = 12;
@@ -22,7 +23,7 @@ const START_MAX: u64 = 10;
 const DECLARED: [&str; 3] = ["bad-env", programs::misconfig::KEY, "bad-during"];
 
 /// What wrong values do to the system on `bench`.
-pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
+pub(super) fn row(bench: &Bench<'_>, lasting: &BTreeMap<String, String>) -> Result<Row> {
     let mut plan = bench.plan().clone();
     plan.settings.retain(|name, _| !name.rsplit_once('.').is_some_and(|(_, key)| DECLARED.contains(&key)));
     let replaced = stand_ins::all(&plan);
@@ -41,7 +42,8 @@ pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
     }
     let start =
         bench.start.ready_ns.div_ceil(SECOND_NS).min(if bench.is_pipeline() { START_MAX } else { u64::MAX });
-    let pusher = Pusher::new(bench, Deployment { plan, start, restarts_for_files: false });
+    let pusher =
+        Pusher::new(bench, Deployment { plan, start, lasting: lasting.clone(), restarts_for_files: false });
     let (first, rest) = mistakes.split_at(TRIED.min(mistakes.len()));
     let (mut row, mut tried) = (Row::of(SharedCause::Config, Vec::new()), 0);
     // A fifth of a time limit is left for remedies, and those of the likeliest values come before further values.

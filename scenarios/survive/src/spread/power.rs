@@ -2,12 +2,14 @@
 
 use super::bench::{Bench, OUT_OF_TIME, ReplicaSet};
 use crate::question::{Harm, Kind, Question};
-use crate::{SECOND_NS, questions};
+use crate::roles::Role;
+use crate::{SECOND_NS, cluster, questions};
 use anyhow::Result;
-use catalogue::spread::{Remedy, Row, SharedCause, Trial, Unjudged};
+use catalogue::spread::{Remedy, Row, SharedCause, Trial, Unjudged, words};
 use programs::known_products::Durable;
-use sim::fault::Inject;
+use sim::fault::{Inject, On};
 use sim::plan::Plan;
+use std::collections::BTreeSet;
 
 /// The seconds without power, and those in which the system may come back.
 const DARK: u64 = 3;
@@ -29,7 +31,7 @@ pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
     if let Some((question, worst)) =
         worst.and_then(|worst| Some((all.iter().find(|one| one.name == worst.event)?, worst)))
     {
-        let try_out = |change: Option<(String, Plan)>| -> Result<Option<Remedy>> {
+        let try_out = |question, change: Option<(String, Plan)>| -> Result<Option<Remedy>> {
             let remedy = |(change, plan): &(String, Plan)| {
                 Ok(Remedy { change: change.clone(), then: trial(bench, question, plan)? })
             };
@@ -37,10 +39,18 @@ pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
         };
         // Only a store that starts again shows what it has lost.
         let restarts = bench.with_restarts(&worst);
-        let restarted = try_out(restarts.clone())?;
-        let has_loss = restarted.as_ref().map_or(&worst, |one| &one.then).losses.writes > 0;
-        let synced = try_out(has_loss.then(|| durable(bench, restarts)).flatten())?;
-        restarted.into_iter().chain(synced).for_each(|one| row.add_remedy(one));
+        let restarted = try_out(question, restarts.clone())?;
+        let one_feed = on_first_feed(bench, question);
+        let further = if restarted.as_ref().map_or(&worst, |one| &one.then).losses.writes > 0 {
+            try_out(question, durable(bench, restarts))?
+        } else if let Some(one_feed) = &one_feed {
+            let feeds = format!("give each replica of {} its own power feed", words::roles(&worst.roles));
+            let change = restarts.map(|(first, plan)| (format!("{first}, and {feeds}"), plan));
+            try_out(one_feed, change.or(Some((feeds, bench.plan().clone()))))?
+        } else {
+            None
+        };
+        restarted.into_iter().chain(further).for_each(|one| row.add_remedy(one));
     }
     // All that is on the feed falls by its nature.
     row.trials
@@ -58,22 +68,47 @@ fn questions(bench: &Bench<'_>) -> Vec<Question> {
         matches!(one.kind, Kind::ClusterRestart | Kind::ZoneLost | Kind::DomainPowerLoss) && is_likely(one)
     });
     all.dedup_by_key(|question| question.kind);
-    if !crate::cluster::is_cluster(bench.plan()) {
-        let mut whole =
-            Question::new(Kind::AllLosePower, &[], "all hosts lose power".to_owned()).lasting(DARK);
-        // After a reboot, Docker starts only the containers that have a restart policy.
-        whole.harms.extend(bench.roles.iter().filter(|role| !role.is_outside).map(|role| Harm {
-            after_ns: 0,
-            length_ns: DARK * SECOND_NS,
-            inject: Inject::PowerLoss(role.on()),
-            supervised: Some(role.name.clone()),
-        }));
-        all.insert(0, whole);
+    if !cluster::is_cluster(bench.plan()) {
+        for domain in &mut all {
+            let nodes = Vec::from_iter(domain.harms.iter().flat_map(|harm| harm.inject.targets()));
+            domain.harms = outage(bench, |node| nodes.contains(&node));
+        }
+        let whole = Question::new(Kind::AllLosePower, &[], "all hosts lose power".to_owned()).lasting(DARK);
+        all.insert(0, Question { harms: outage(bench, |_| true), ..whole });
     }
     all.into_iter()
         .map(|one| (one.length_ns / SECOND_NS, one))
         .map(|(dark, one)| one.lasting(dark + WATCHED))
         .collect()
+}
+
+/// The loss of the power of the nodes that are `hit`. After a reboot, Docker starts only the containers that have a restart policy.
+fn outage(bench: &Bench<'_>, hit: impl Fn(&str) -> bool) -> Vec<Harm> {
+    let harm = |role: &Role| {
+        let nodes = Vec::from_iter(role.nodes.iter().filter(|node| hit(node)).cloned());
+        (!nodes.is_empty()).then(|| Harm {
+            after_ns: 0,
+            length_ns: DARK * SECOND_NS,
+            inject: Inject::PowerLoss(On { nodes }),
+            supervised: Some(role.name.clone()),
+        })
+    };
+    bench.roles.iter().filter(|role| !role.is_outside).filter_map(harm).collect()
+}
+
+/// What is left of `question` if no two replicas share a feed. `None` if they are apart already, or a single replica would still fall.
+fn on_first_feed(bench: &Bench<'_>, question: &Question) -> Option<Question> {
+    let sets = bench.replica_sets();
+    let shares_feed = |set: &ReplicaSet| {
+        let own = bench.plan().nodes.iter().filter(|node| set.nodes.contains(&node.name));
+        let feeds = own.map(|node| node.domains.get("power").or(node.domains.get("zone")));
+        BTreeSet::from_iter(feeds).len() == 1
+    };
+    let fits = question.kind == Kind::AllLosePower
+        && sets.iter().all(|set| set.replicas > 1)
+        && sets.iter().any(shares_feed);
+    let harms = outage(bench, |node| sets.iter().any(|set| set.nodes[0] == node));
+    fits.then(|| Question { harms, ..question.clone() })
 }
 
 /// The run of `question`, for the largest set of replicas that it hits. Stores count first, since only they can lose data.
@@ -104,9 +139,7 @@ fn durable(bench: &Bench<'_>, beside: Option<(String, Plan)>) -> Option<(String,
             durable.apply(&mut plan.settings, role);
             title = Some(durable.title);
         }
-        changes.extend(
-            title.map(|title| format!("`{title}` for {}", catalogue::spread::words::roles(&set.roles))),
-        );
+        changes.extend(title.map(|title| format!("`{title}` for {}", words::roles(&set.roles))));
     }
     (!changes.is_empty()).then(|| (format!("{first} {}", changes.join(" and ")), plan))
 }

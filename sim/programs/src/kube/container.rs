@@ -6,7 +6,9 @@ use super::cell::{Cell, Phase};
 use super::operator::Changes;
 use super::stand_in::{Server, is_stand_in};
 use super::state::{self, State};
+use crate::keys::INHERITS;
 use crate::probe::{self, LIVENESS, Probe};
+use crate::rehearsal::disks;
 use crate::starts::Start;
 use crate::{End, Line, Program, facts, rehearsal};
 use cluster::{Check, Container, Field, Stage};
@@ -53,6 +55,14 @@ pub(super) async fn run(mut program: Program, wrong: Option<Program>, process: P
     set_phase(node, Phase::Starting);
     if rehearsal::is_rehearsed(&process.deployment) {
         rehearsal::admit(&program, &process).await;
+    } else if let Some(words) = process.deployment.program(&process.node.role, INHERITS) {
+        let is_stale = with_cell(node, |cell| std::mem::take(&mut cell.is_stale));
+        let words = crate::words(words).unwrap_or_default();
+        let mut kept =
+            Vec::from_iter(words.iter().filter_map(|word| Some(word.split_once(':')?.0.to_owned())));
+        kept.retain(|folder| program.shared.iter().all(|(_, shared)| shared != folder));
+        disks::replace(node, (!is_stale).then_some(node), &kept, &[]);
+        disks::prepare(&program, &process).await;
     } else if with_cell(node, |cell| std::mem::take(&mut cell.is_stale)) {
         linux::inside::replace_disk();
     } else if let Some(start) = Start::of(&process) {

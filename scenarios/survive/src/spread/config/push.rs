@@ -7,6 +7,7 @@ use anyhow::Result;
 use catalogue::spread::{Back, Fall, Push, Reach, Trial};
 use invariants::outage::Window;
 use programs::cluster::Setup;
+use sim::plan::Plan;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
@@ -24,6 +25,8 @@ struct Signs {
     is_stalled: bool,
     /// Whether confirmed writes are gone.
     has_loss: bool,
+    /// Whether a process has ended.
+    has_falls: bool,
 }
 
 impl Signs {
@@ -33,6 +36,7 @@ impl Signs {
             is_failing: trial.back == Back::No || trial.losses.lasting_share >= FAILING_SHARE,
             is_stalled: route.is_rolled && !(reports.is_operated && reports.blocked.is_empty()),
             has_loss: trial.losses.writes > 0,
+            has_falls: !trial.falls.is_empty(),
         }
     }
 
@@ -57,8 +61,13 @@ impl<'a> Pusher<'a> {
         Self { bench, deployment, controls: Mutex::default() }
     }
 
+    fn replacing(&self, mistake: &Mistake) -> Option<Plan> {
+        self.deployment.replacing(mistake, self.bench.system.stack.as_ref())
+    }
+
     fn run(&self, mistake: &Mistake, is_wrong: bool) -> Result<(Route, Trial, Ran)> {
-        let (route, plan) = (self.deployment.route(mistake, is_wrong), &self.deployment.plan);
+        let (route, replacing) = (self.deployment.route(mistake, is_wrong), self.replacing(mistake));
+        let plan = replacing.as_ref().unwrap_or(&self.deployment.plan);
         // The system runs with the right values, so this is about the wrong one, which an imitated entrypoint may refuse.
         let mut ran = self.bench.run(&route.question, plan).map_err(|error| Void(format!("{error:#}")))?;
         // A file changes before the question's first fault.
@@ -89,9 +98,11 @@ impl<'a> Pusher<'a> {
             return void("its deployment started no replica with the wrong value");
         }
         let mut signs = Signs::of(&route, &trial, &ran);
-        if signs.has_loss || signs.any() && trial.falls.is_empty() {
+        // A new container may lack data that it needs.
+        let may_be_empty = signs.has_falls && self.replacing(mistake).is_some();
+        if signs.has_loss || signs.any() && !signs.has_falls || may_be_empty {
             let usual = self.control(mistake)?;
-            if trial.falls.is_empty() && (usual.is_failing || usual.is_stalled) {
+            if (usual.is_failing || usual.is_stalled) && signs.has_falls == usual.has_falls {
                 return void("it doesn't serve again after a restart, even with the right values");
             } else if usual.has_loss {
                 (signs.has_loss, trial.losses.writes) = (false, 0);

@@ -7,10 +7,12 @@ use crate::roles::{self, Role};
 use crate::{SECOND_NS, setting};
 use programs::cluster::{ACTIONS, Action, Setup};
 use programs::misconfig::{BATCH, KEY};
+use scenarios::planner::rolling;
 use sim::fault::{Command, Inject, On};
 use sim::plan::Plan;
+use sim::stack::Stack;
 use sim::text::quoted;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Seconds for which a mounted file has changed before the programs restart.
 const UNNOTICED: u64 = 15;
@@ -40,6 +42,8 @@ pub(super) struct Deployment {
     pub(super) plan: Plan,
     /// The seconds that its start takes.
     pub(super) start: u64,
+    /// By role, the only folders that outlive one of its containers.
+    pub(super) lasting: BTreeMap<String, String>,
     /// Whether the team restarts its programs right after each change of a mounted file.
     pub(super) restarts_for_files: bool,
 }
@@ -61,6 +65,25 @@ impl Deployment {
             Some(setup) => self.in_cluster(question, &setup, &roles, &mistake.source),
             None => self.among_nodes(question, &roles, &mistake.source),
         }
+    }
+
+    /// The plan in which the new containers of `mistake` find only their volumes; `None` if it gets no new ones. An entrypoint may
+    /// write its configuration only once.
+    pub(super) fn replacing(&self, mistake: &Mistake, stack: &dyn Stack) -> Option<Plan> {
+        let own = self.lasting.iter().filter(|(role, _)| mistake.targets.contains_key(*role));
+        let roles = BTreeSet::from_iter(own.clone().map(|(role, _)| role.clone()));
+        let (mut plan, mut new) = (self.plan.clone(), self.plan.settings.clone());
+        new.extend(own.map(|(role, folders)| (format!("{role}.inherits"), folders.clone())));
+        if Setup::of(&plan).is_some() {
+            // A remembered disk doesn't tell the program's data from the files that it came with.
+            new.extend(roles.iter().map(|role| (format!("{role}.remember"), false.to_string())));
+            plan.settings = new;
+        } else if mistake.source == Source::Container {
+            rolling::declare(&mut plan.settings, &new, &roles, stack);
+        } else {
+            return None;
+        }
+        (!roles.is_empty()).then_some(plan)
     }
 
     /// How many nodes of `role` are replaced at a time, if not all.
@@ -86,6 +109,7 @@ impl Deployment {
         let batch = roles.iter().filter_map(|role| self.batch(role)).min();
         let Some(batch) = batch.filter(|batch| restart.is_none() && *batch < nodes.len()) else {
             let after = restart.unwrap_or(0);
+            question.is_rollout = *source == Source::Container;
             let question = question.and(after, GRACE, stop(nodes)).lasting(after + self.start + WATCHED);
             return Route { question, is_rolled: false, restart };
         };
