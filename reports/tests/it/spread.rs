@@ -128,6 +128,23 @@ fn a_replicated_write_takes_the_quorum() {
 }
 
 #[test]
+#[ignore = "slow: it runs a cluster"]
+fn members_that_survive_a_write_die_of_it_at_their_next_start() {
+    needs_programs!();
+    if is_missing("redis") {
+        return;
+    }
+    let compose = "x-node: &node\n  image: 'redis:7'\n  restart: always\n  \
+        command: redis-server --cluster-enabled yes --protected-mode no --appendonly yes\n\
+        services:\n  a1: *node\n  a2: *node\n  a3: *node\n  init:\n    image: 'redis:7'\n    \
+        command: sh -c 'sleep 1; redis-cli --cluster create a1:6379 a2:6379 a3:6379 --cluster-yes'\n";
+    // Shards pass no write on, so the limit isn't judged.
+    let row = poison(&Folder::with(&[("compose.yaml", compose)]), ".", 4);
+    let worst = &row["trials"][0];
+    assert!(worst["back"] == "no" && worst["falls"][0]["carrier"]["file"].is_string(), "{row}");
+}
+
+#[test]
 fn a_power_loss_takes_unsynced_writes_and_the_products_own_setting_saves_them() {
     needs_programs!();
     if is_missing("redis") {

@@ -48,10 +48,13 @@ impl RowWords {
             Back::Unaided(_) if own.is_some() => format!("{}, once that was over", back(worst)),
             _ => back(worst),
         };
+        let is_open = row.cause == SharedCause::Poison && worst.fallen() < worst.replicas;
+        let doubt = row.unjudged.iter().find(|one| is_open && one.role == words::roles(&worst.roles));
+        let doubt = doubt.map(|one| format!(", and more may: {}", one.why)).unwrap_or_default();
         Self {
             cause,
             event: format!("{standing}: {}{lasting}", worst.event),
-            found: [words::fallen(worst), lost(worst), back],
+            found: [words::fallen(worst) + &doubt, lost(worst), back],
             remedy,
             seed: if is_modelled(worst) { String::new() } else { format!("seed {}", worst.seed) },
             replay: worst.run.as_ref().map(|run| format!("{call} replay {}", quoted(run))),

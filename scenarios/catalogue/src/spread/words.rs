@@ -2,6 +2,7 @@
 
 use super::{Back, Carrier, Reach, Remedy, Row, SharedCause, Standing, Trial};
 use sim::text::counted;
+use std::collections::BTreeSet;
 
 /// The most further runs, or settings, that are named.
 const NAMED_MOST: usize = 4;
@@ -131,8 +132,8 @@ pub fn pushed(row: &Row) -> Vec<String> {
         (Reach::Some, "reached some replicas"),
     ];
     let named = named.into_iter().filter(|(reach, _)| !with(*reach).is_empty()).map(|(reach, what)| {
-        let mut settings = with(reach);
-        settings.dedup();
+        let (mut settings, mut known) = (with(reach), BTreeSet::new());
+        settings.retain(|setting| known.insert(setting.clone()));
         format!("{} {what}: {}", with(reach).len(), listed(settings))
     });
     [format!("of {tried}, {stopped} stopped at the first replica, and {harmless} did no harm")]

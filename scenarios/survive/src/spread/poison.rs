@@ -15,7 +15,7 @@ use crate::cluster::stand_ins;
 use crate::question::{Harm, Kind, Question};
 use crate::roles::{Link, Role};
 use anyhow::Result;
-use catalogue::spread::{Carrier, Fall, Remedy, Row, SharedCause, Trial, Unjudged, words};
+use catalogue::spread::{Back, Carrier, Fall, Remedy, Row, SharedCause, Trial, Unjudged, words};
 use requests::{Found, Request};
 use sim::fault::{Deadly, Inject, On};
 use sim::plan::Plan;
@@ -24,6 +24,8 @@ use std::collections::BTreeSet;
 /// The seconds in which the mark of a read is followed, and those for which it stays deadly. Usual redeliveries come after 30 s.
 const FOLLOWED: u64 = 12;
 const WATCHED: u64 = 70;
+/// The same for a message that may come again.
+const WATCHED_LONGER: u64 = 200;
 /// The most replicas that read a mark unharmed. A follower may pass a write to its leader, and only that replicates it.
 const SPARED_MOST: usize = 2;
 /// A mark turns deadly this long before a read. That is less than any packet takes.
@@ -47,6 +49,8 @@ struct Attempt<'a> {
     after_ns: u64,
     /// Whether all replicas restart then.
     restarts: bool,
+    /// The seconds for which it kills.
+    watched: u64,
 }
 
 pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
@@ -74,7 +78,7 @@ pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
     }));
     all.retain(|attempt| attempt.set.replicas > 1);
     all.extend(singles);
-    let results = bench.each(&all, |attempt| attempt.trial(bench, bench.plan()))?;
+    let results = results(bench, &mut all)?;
     // A restart that kills nobody shows that nobody reads the mark at a start.
     let trials = results.iter().flatten().filter(|trial| trial.fallen() > 0);
     let mut row = Row::of(SharedCause::Poison, trials.cloned().collect());
@@ -107,6 +111,42 @@ pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
         tried.into_iter().flatten().filter(|one| one.then.fallen() > 0).for_each(|one| row.add_remedy(one));
     }
     Ok(row)
+}
+
+/// The results of those of `all` that begin in time. It gets the further attempts that these call for.
+fn results(bench: &Bench<'_>, all: &mut Vec<Attempt<'_>>) -> Result<Vec<Result<Trial, String>>> {
+    let mut results = bench.each(all, |attempt| attempt.trial(bench, bench.plan()))?;
+    if results.len() < all.len() {
+        return Ok(results);
+    }
+    let mut further = Vec::new();
+    for set in bench.replica_sets().iter().filter(|set| set.replicas > 1) {
+        let own = all.iter().zip(&results).filter(|(attempt, _)| attempt.set == set);
+        let own = Vec::from_iter(own.filter_map(|(attempt, result)| Some((attempt, result.as_ref().ok()?))));
+        if own.iter().any(|(_, trial)| trial.fallen() == set.replicas || trial.back == Back::No) {
+            continue;
+        }
+        // The next lease may run out only after the run.
+        let waits = own.iter().find(|(_, trial)| trial.back != Back::Partly && is_delivered(trial));
+        further.extend(waits.map(|(attempt, _)| Attempt { watched: WATCHED_LONGER, ..**attempt }));
+        // Members that have survived a write still have it on their disks.
+        let write = own.iter().find(|(attempt, _)| attempt.request.writes && talk(bench, set));
+        let write = write.filter(|_| own.iter().all(|(attempt, _)| !attempt.restarts));
+        further.extend(write.map(|(attempt, _)| Attempt::after_restart(attempt.request, attempt.set)));
+    }
+    results.extend(bench.each(&further, |attempt| attempt.trial(bench, bench.plan()))?);
+    all.extend(further);
+    Ok(results)
+}
+
+/// Whether a replica has fetched the mark that killed it.
+fn is_delivered(trial: &Trial) -> bool {
+    trial.falls.iter().any(|fall| matches!(fall.carrier, Some(Carrier::Delivery(_) | Carrier::Redelivery(_))))
+}
+
+/// Whether the members of `set` connect to each other.
+fn talk(bench: &Bench<'_>, set: &ReplicaSet) -> bool {
+    bench.start.links.iter().any(|Link { from, to }| set.roles.contains(from) && set.roles.contains(to))
 }
 
 /// Why the attempts on one set, each with its result if it had the time, don't tell all. The set `is_sealed` if it gets bytes over TLS.
@@ -180,7 +220,14 @@ fn attempts<'a>(
         };
         // The first replica may read it several times before it has stored it.
         let is_telling = count < 2 || readers(count) <= SPARED_MOST && readers(count + 1) > readers(count);
-        is_telling.then(|| Attempt { request, set, spared: readers(count), after_ns, restarts: false })
+        is_telling.then(|| Attempt {
+            request,
+            set,
+            spared: readers(count),
+            after_ns,
+            restarts: false,
+            watched: WATCHED,
+        })
     };
     let mut all = Vec::from_iter((0..own.len()).filter_map(attempt));
     let is_used = |store: &Role| {
@@ -190,26 +237,28 @@ fn attempts<'a>(
         seen.iter().filter_map(|one| bench.role_of(&one.node)).any(|role| role.is_store() && is_used(role));
     // Replicas may read what is stored only when they start.
     if is_stored && request.writes && set.replicas > 1 && readers(own.len()) < 2 && !bench.is_pipeline() {
-        let after_ns = request.after_ns + FOLLOWED * SECOND_NS;
-        all.push(Attempt { request, set, spared: SPARED_MOST + 1, after_ns, restarts: true });
+        all.push(Attempt::after_restart(request, set));
     }
     all
 }
 
 /// Whether the members of `set` talk to each other, and none reads a mark from another.
 fn is_unseen_inside(bench: &Bench<'_>, set: &ReplicaSet, followed: &[Result<Vec<Sighting>, String>]) -> bool {
-    let is_inside = |Link { from, to }: &Link| set.roles.contains(from) && set.roles.contains(to);
     let is_passed = |one: &Sighting| {
         set.nodes.contains(&one.node) && matches!(&one.source, Source::Node(peer) if set.nodes.contains(peer))
     };
-    set.replicas > 1
-        && bench.start.links.iter().any(is_inside)
-        && !followed.iter().flatten().flatten().any(is_passed)
+    set.replicas > 1 && talk(bench, set) && !followed.iter().flatten().flatten().any(is_passed)
 }
 
-impl Attempt<'_> {
+impl<'a> Attempt<'a> {
+    /// The one in which `request` is stored, and kills only when `set` restarts.
+    fn after_restart(request: &'a Request, set: &'a ReplicaSet) -> Self {
+        let after_ns = request.after_ns + FOLLOWED * SECOND_NS;
+        Self { request, set, spared: SPARED_MOST + 1, after_ns, restarts: true, watched: WATCHED }
+    }
+
     fn trial(&self, bench: &Bench<'_>, plan: &Plan) -> Result<Trial> {
-        let Self { request, set, spared, after_ns, restarts } = *self;
+        let Self { request, set, spared, after_ns, restarts, watched } = *self;
         let event = match spared {
             _ if restarts => {
                 format!("{} is stored, and kills each replica that reads it after a restart", request.words)
@@ -218,7 +267,7 @@ impl Attempt<'_> {
             _ => format!("{} is accepted, and then kills each replica that reads it", request.words),
         };
         let mut question =
-            watching(bench, request, event.clone(), WATCHED + (after_ns - request.after_ns) / SECOND_NS);
+            watching(bench, request, event.clone(), watched + (after_ns - request.after_ns) / SECOND_NS);
         if restarts {
             question = question.and(
                 after_ns.div_ceil(SECOND_NS),
