@@ -2,7 +2,7 @@
 
 use super::software::amount;
 use crate::answer::Answer;
-use catalogue::spread::{Back, Remedy, Row, SharedCause, Standing, Trial, words};
+use catalogue::spread::{Back, Reach, Remedy, Row, SharedCause, Standing, Trial, words};
 use sim::text::{counted, quoted};
 
 /// A change that leaves a larger share of a run's downtime doesn't help.
@@ -43,7 +43,9 @@ impl RowWords {
             of_power.map(|one| one.hours).reduce(f64::max).filter(|_| row.cause == SharedCause::Power);
         let longest =
             longest.map(|hours| format!(", for seconds here and up to {} in the total", amount(hours)));
-        let lasting = lasting.or(longest).unwrap_or_default();
+        let latent = worst.push.as_ref().filter(|push| push.reach == Reach::Latent);
+        let latent = latent.map(|_| ", which strikes at the next restart".to_owned());
+        let lasting = lasting.or(longest).or(latent).unwrap_or_default();
         let back = match worst.back {
             Back::Unaided(_) if own.is_some() => format!("{}, once that was over", back(worst)),
             _ => back(worst),

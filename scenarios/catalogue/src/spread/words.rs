@@ -158,9 +158,20 @@ pub fn advice(row: &Row) -> Option<String> {
     untried(row).map(|change| format!("not tried: {change}")).or(useless)
 }
 
-/// A change against the carrier of the worst run of `row`, which hogwash can't apply to the programs.
+/// A change against the worst run of `row`, which hogwash can't apply to the programs.
 pub fn untried(row: &Row) -> Option<&'static str> {
     let worst = row.worst()?;
+    match row.cause {
+        SharedCause::Power if worst.losses.writes > 0 => {
+            return Some("turn on the store's setting that syncs each write before it is confirmed");
+        }
+        SharedCause::Config if worst.fallen() > 1 => {
+            return Some(
+                "add a health check that fails while a replica can't do its work, and change one replica at a time",
+            );
+        }
+        _ => {}
+    }
     let mut carriers = worst.falls.iter().flat_map(|fall| fall.again.iter().chain(&fall.carrier));
     carriers.find_map(|carrier| match carrier {
         Carrier::Redelivery(_) => Some("limit the deliveries of a message, and set it aside after those"),

@@ -41,8 +41,9 @@ pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
         let restarts = bench.with_restarts(&worst);
         let restarted = try_out(question, restarts.clone())?;
         let one_feed = on_first_feed(bench, question);
-        let further = if restarted.as_ref().map_or(&worst, |one| &one.then).losses.writes > 0 {
-            try_out(question, durable(bench, restarts))?
+        let has_loss = restarted.as_ref().map_or(&worst, |one| &one.then).losses.writes > 0;
+        let further = if let Some(synced) = has_loss.then(|| durable(bench, restarts.clone())).flatten() {
+            try_out(question, Some(synced))?
         } else if let Some(one_feed) = &one_feed {
             let feeds = format!("give each replica of {} its own power feed", words::roles(&worst.roles));
             let change = restarts.map(|(first, plan)| (format!("{first}, and {feeds}"), plan));
