@@ -56,6 +56,7 @@ impl Folder {
     fn hogwash(&self, arguments: &str, code: i32) -> String {
         let mut command = Command::new(env!("CARGO_BIN_EXE_hogwash"));
         command.args(arguments.split(' ')).current_dir(&self.0).env("HOGWASH_ENGINE", "none");
+        command.env("PATH", format!("{}:{}", std::env::var("PATH").unwrap(), self.0.path().display()));
         let output = command.output().unwrap();
         let [text, errors] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
         assert_eq!(output.status.code(), Some(code), "{text}{errors}");
@@ -277,6 +278,8 @@ fn a_pipeline_has_three_rows_and_a_total_from_them() {
     if crate::survive::is_missing("redis") {
         return;
     }
+    // With a second Redis on the `PATH`, each is asked for its version.
+    std::fs::copy("/bin/true", folder.0.path().join("redis-server")).unwrap();
     let answer = folder.answer(&format!("{path} --host-version"), 0);
     assert_eq!(rows(&answer).matches("measured").count(), 3, "{answer}");
     assert!((36.0..40.0).contains(&minutes(&answer, "zone")), "{answer}");
