@@ -135,6 +135,17 @@ fn a_container_that_restarts_in_its_pod_writes_its_configuration_anew() {
 }
 
 #[test]
+#[ignore = "slow: it waits for a limit of CPU time"]
+fn a_value_that_keeps_a_program_busy_is_not_judged() {
+    needs_programs!();
+    let edit = r#"sed -i 's|, "./limits.conf[^"]*"||' compose.yaml
+        sed -i 's|^backlog = .*|&\nwhile os.getenv("STORE_HOST") == "": socket.socket().connect_ex(("store", 1))|' app.py"#;
+    let row = row(&format!("{edit}\n{TEST} compose.yaml"));
+    assert_eq!(outcome_of(&row, "STORE_HOST of api gets a wrong host"), ("all", 3));
+    assert!(row["unjudged"][0]["why"].as_str().unwrap().contains("so busy"), "{row:#}");
+}
+
+#[test]
 fn a_system_without_settings_has_nothing_to_push() {
     needs_programs!();
     let edit = r#"sed -i '/environment/d; s|, "./limits.conf[^"]*"||' compose.yaml

@@ -260,14 +260,23 @@ impl System<'_> {
         stop: &Arc<AtomicBool>,
         run: impl FnOnce(Limits) -> T,
     ) -> Result<(T, Option<Cut>)> {
-        let limits = Limits { stop: Some(stop.clone()), polls: Some(self.budget.polls), ..Limits::default() };
+        self.watched_within(self.budget, stop, run)
+    }
+
+    pub(crate) fn watched_within<T>(
+        &self,
+        budget: sandbox::Budget,
+        stop: &Arc<AtomicBool>,
+        run: impl FnOnce(Limits) -> T,
+    ) -> Result<(T, Option<Cut>)> {
+        let limits = Limits { stop: Some(stop.clone()), polls: Some(budget.polls), ..Limits::default() };
         let run = || catch_unwind(AssertUnwindSafe(|| run(limits)));
         let activity = Activity::own();
         let is_over = || {
             activity.tell_if_long(&self.studied.pace);
             self.is_stopped()
         };
-        let (result, cut) = sandbox::within(self.budget, stop, &is_over, run);
+        let (result, cut) = sandbox::within(budget, stop, &is_over, run);
         // Nothing of it may be judged, not even its beginning.
         if cut == Some(Cut::Disturbed) && !self.is_stopped() {
             return Err(Cut::Disturbed.into());

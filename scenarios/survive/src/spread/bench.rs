@@ -16,16 +16,18 @@ use invariants::effects::Damage;
 use invariants::outage::Window;
 use scenarios::campaign::Campaign;
 use scenarios::runner::{self, Options};
-use scenarios::sandbox::Cut;
+use scenarios::sandbox::{Budget, Cut};
 use sim::description::{self, Work, Workload};
 use sim::fault::{Deadly, Fault, Inject};
 use sim::history::Observer;
 use sim::plan::Plan;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
+use std::time::Duration;
 
 /// The seconds of the run that shows which processes end without any fault.
 const CALM: u64 = 70;
+const TOO_BUSY: &str = "its programs stay so busy that the run was ended";
 /// Why a cause has no run.
 pub(super) const OUT_OF_TIME: &str = "the time was up";
 
@@ -60,6 +62,8 @@ pub(super) struct Ran {
     pub(super) seen: Seen,
     /// The confirmed writes or messages that are gone in the end.
     lost: u64,
+    /// The real time that it took.
+    pub(super) wall: Duration,
     seed: u64,
     run: Option<String>,
 }
@@ -163,7 +167,12 @@ impl<'a> Bench<'a> {
 
     /// Asks `question` of `base` in a run that is stored. A process that ends about as often without it hasn't fallen.
     pub(super) fn run(&self, question: &Question, base: &Plan) -> Result<Ran> {
-        let mut ran = self.run_as_it_is(question, base)?;
+        self.run_within(question, base, Duration::MAX)
+    }
+
+    /// The same, unless it takes more than this `cpu` time.
+    pub(super) fn run_within(&self, question: &Question, base: &Plan, cpu: Duration) -> Result<Ran> {
+        let mut ran = self.run_as_it_is(question, base, cpu)?;
         for (role, node) in self.roles.iter().flat_map(|role| role.nodes.iter().map(move |node| (role, node)))
         {
             let exits = ran.course.own_exits(node, ran.window);
@@ -178,24 +187,32 @@ impl<'a> Bench<'a> {
         self.usual_exits.get_or_init(|| {
             let question = Question::new(Kind::Poison, &[], "there is no fault".to_owned()).lasting(CALM);
             // Without that run, each end counts.
-            let Ok(ran) = self.run_as_it_is(&question, self.plan()) else { return BTreeMap::new() };
+            let Ok(ran) = self.run_as_it_is(&question, self.plan(), Duration::MAX) else {
+                return BTreeMap::new();
+            };
             let most =
                 |role: &Role| role.nodes.iter().map(|node| ran.course.own_exits(node, ran.window)).max();
             self.roles.iter().filter_map(|role| Some((role.name.clone(), most(role)?))).collect()
         })
     }
 
-    fn run_as_it_is(&self, question: &Question, base: &Plan) -> Result<Ran> {
+    fn run_as_it_is(&self, question: &Question, base: &Plan, cpu: Duration) -> Result<Ran> {
         let (system, (plan, slot)) = (self.system, self.planned(question, base));
         Activity::own().set(format!("measuring: {}", question.name));
         let course = Arc::new(Mutex::new(Course::new(&plan)));
         let watching = Arc::new(Mutex::new(Watching::new(&plan, vec![slot], &system.idle, Arc::default())));
-        let report = system.limited(&Arc::default(), |limits| {
+        let budget = Budget { cpu: cpu.min(system.budget.cpu), ..system.budget };
+        let (report, cut) = system.watched_within(budget, &Arc::default(), |limits| {
             let observers: Vec<Box<dyn Observer>> =
                 vec![Box::new(Recorder(course.clone())), Box::new(Watcher(watching.clone()))];
             let options = Options { store: Some(&system.store), observers, limits, ..Options::default() };
             runner::run(&plan, system.stack, options)
-        })??;
+        })?;
+        let report = match cut {
+            Some(Cut::Cpu { .. }) if cpu < system.budget.cpu => return Err(Void(TOO_BUSY.to_owned()).into()),
+            Some(cut) => return Err(cut.into()),
+            None => report?,
+        };
         if system.is_stopped() {
             return Err(Void(OUT_OF_TIME.to_owned()).into());
         } else if let Some(why) = report.nothing_served.clone().filter(|_| report.is_error) {
@@ -211,6 +228,7 @@ impl<'a> Bench<'a> {
             window,
             seen,
             lost,
+            wall: report.wall,
             seed: plan.seed,
             run: report.stored.map(|stored| stored.name()),
         })
