@@ -4,6 +4,7 @@
 
 mod adapters;
 mod harnesses;
+mod rollouts;
 mod suites;
 
 use crate::survive::is_missing;
