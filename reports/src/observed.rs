@@ -8,6 +8,7 @@ use anyhow::{Result, bail};
 use import::{Images, Obstacle, Peers, Project, Seen, Selection};
 use scenarios::scenario::Scenario;
 use scenarios::{costs, scope};
+use sim::description::Workload;
 use sim::description::map::{Life, Map};
 use sim::text::{harmless, quoted};
 use std::cell::RefCell;
@@ -116,7 +117,7 @@ pub(crate) fn asks_for_map(settings: &BTreeMap<String, String>) -> bool {
 
 /// Whether `overrides` say which client to use, or on what.
 pub(crate) fn aim(overrides: &[(String, String)]) -> bool {
-    overrides.iter().any(|(name, _)| ["workload.client", "workload.target"].contains(&name.as_str()))
+    overrides.iter().any(|(name, _)| [Workload::KEY, "workload.target"].contains(&name.as_str()))
 }
 
 /// The map of `scenario`, whose start has these `overrides`.
