@@ -152,7 +152,8 @@ fn a_route_that_can_no_longer_be_followed_is_no_yes() {
 #[ignore = "slow: it makes several rollouts"]
 fn harm_that_the_old_version_has_too_is_compared_by_its_amount() {
     needs_programs!();
-    let old = PIPELINE.replace("ACKS: late", "ACKS: early");
+    // A consumer that loses messages needs the usual wait to show that it has no backlog.
+    let old = PIPELINE.replace("ACKS: late", "ACKS: early").replace(", effects-within: 30s", "");
     let Some(place) = change(&old, ["STORES: '1'", "STORES: '0.5'"]) else { return };
     place.expect(SURVIVE, 1, &["Can it roll out? no", "`messages` is violated"]);
     let Some(place) = change(&old, ["STORES: '1'", "STORES: '1.0'"]) else { return };
