@@ -216,7 +216,7 @@ fn own_port(service: &Service) -> Option<u16> {
     workload::port(service).or(service.ports.first().copied())
 }
 
-/// Whether `service` is the same server as `leader`, and is told its name. It then has a copy of the data, without any request.
+/// Whether `service` is the same server as `leader`, and names it in its settings. It then has a copy of the data, without any request.
 fn follows(service: &Service, leader: &Service) -> bool {
     let is_alike = match service.instance() {
         Some(own) => {

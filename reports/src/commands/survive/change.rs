@@ -172,7 +172,7 @@ fn exit(
     answers: &[Answer],
 ) -> Exit {
     let is_done = whole.staged.is_done(arguments.campaign.shard.unwrap_or_default());
-    // Without a smoke test, the first answer is all that a longer time could have promised.
+    // Without a smoke test, the first answer stays valid when a time limit ends the rehearsal.
     let is_cut_short = !is_done
         && (arguments.campaign.time_limit.is_none() || !whole.staged.upgrade.has_started)
         || opened.system.campaign.has_failed_fast();

@@ -1,6 +1,6 @@
 //! Keeps the doubt about a counter small.
 //!
-//! Each addition without an answer may or may not count, and an outage leaves so many that they would hide a doubled or a lost
+//! Each addition without an answer may or may not count, and an outage leaves enough of them to hide a doubled or a lost
 //! one. So the first counter is *exact*: it has at most one such addition, and a new counter then takes its place. The second
 //! takes the others, and is where additions compete.
 
