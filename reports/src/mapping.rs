@@ -11,8 +11,6 @@ use scenarios::{ScenarioError, log_line, partitions, planner, sandbox};
 use sim::description::map::Map;
 use sim::history::{Event, Fact, Observer};
 use sim::plan::Plan;
-use sim::secrets::Mask;
-use sim::stack::{CannotRun, Deployment};
 use sim::world::{self, Limits};
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -79,7 +77,7 @@ fn plan(program: &Program, scenario: &Scenario, overrides: &[(String, String)]) 
     // That is a trouble too, and the roles that it may copy come with the faults.
     plan.settings.remove(invariants::messages::SECOND_CONSUMER);
     crate::run::software::check_release(program, &plan)?;
-    check(program, &plan)?;
+    runner::check_programs(&plan, program.stack.as_ref())?;
     Ok(plan)
 }
 
@@ -146,15 +144,6 @@ pub(crate) fn start(program: &Program, plan: &Plan) -> Result<(Started, Option<j
         errors: heard.errors(plan),
     };
     Ok((started, mapper.unstarted()))
-}
-
-/// Fails as a run of `plan` would, if its programs or files are missing.
-fn check(program: &Program, plan: &Plan) -> Result<(), ScenarioError> {
-    let deployment = Deployment::of_plan(program.stack.as_ref(), plan)?;
-    sim::host::of_plan(plan, || program.stack.check(&deployment)).map_err(|CannotRun { program, reason }| {
-        let mask = Mask::of(&plan.secrets);
-        CannotRun { program: mask.conceal(&program).into(), reason: mask.conceal(&reason).into() }.into()
-    })
 }
 
 /// Repeats the run until the program fails, so that the store has all that it logged.

@@ -75,6 +75,8 @@ pub struct RunReport {
     pub events: u64,
     /// Number of messages on the network.
     pub messages: u64,
+    /// Number of task polls.
+    pub polls: u64,
     /// Simulated time in nanoseconds.
     pub simulated_ns: u64,
     /// By node: CPU time used until load and faults ended, in nanoseconds.
@@ -261,6 +263,18 @@ pub fn run(plan: &Plan, stack: &Arc<dyn Stack>, options: Options<'_>) -> Result<
     })
 }
 
+/// Checks that `plan` can run. That asks the host's programs for their versions, which can't be done inside a run.
+///
+/// # Errors
+/// If a setting is wrong, or a program or file is missing.
+pub fn check_programs(plan: &Plan, stack: &dyn Stack) -> Result<(), ScenarioError> {
+    let deployment = Deployment::of_plan(stack, plan)?;
+    sim::host::of_plan(plan, || stack.check(&deployment)).map_err(|CannotRun { program, reason }| {
+        let mask = sim::secrets::Mask::of(&plan.secrets);
+        CannotRun { program: mask.conceal(&program).into(), reason: mask.conceal(&reason).into() }.into()
+    })
+}
+
 /// Checks that `plan` can run, times `run`, and keeps in `store` what that returns and writes to its sink.
 pub(crate) fn stored(
     plan: &Plan,
@@ -268,11 +282,7 @@ pub(crate) fn stored(
     store: Option<&Store>,
     run: impl FnOnce(Option<Sink>) -> Result<RunReport, ScenarioError>,
 ) -> Result<RunReport, ScenarioError> {
-    let deployment = Deployment::of_plan(stack.as_ref(), plan)?;
-    sim::host::of_plan(plan, || stack.check(&deployment)).map_err(|CannotRun { program, reason }| {
-        let mask = sim::secrets::Mask::of(&plan.secrets);
-        CannotRun { program: mask.conceal(&program).into(), reason: mask.conceal(&reason).into() }
-    })?;
+    check_programs(plan, stack.as_ref())?;
     let mut unstored = None;
     let mut without_store = |error: ScenarioError| {
         if !store.is_some_and(Store::is_optional) {
@@ -327,6 +337,7 @@ impl Watching {
             digest: outcome.digest.clone(),
             events: outcome.events,
             messages: outcome.messages,
+            polls: outcome.polls,
             simulated_ns: outcome.simulated_ns,
             busy_ns: outcome.busy_ns.clone(),
             wall: Duration::ZERO,

@@ -95,6 +95,7 @@ fn trial(event: &str, plan: &Plan, outcome: &Outcome, sets: &[Set]) -> Option<Tr
             dragged: Vec::new(),
             push: None,
             losses,
+            age_ns: 0,
             seed: plan.seed,
             run: Some(plan_name(plan)),
         }

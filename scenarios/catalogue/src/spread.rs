@@ -81,6 +81,9 @@ pub struct Trial {
     pub replicas: usize,
     /// What happens, as a clause: `one GET / kills the replica that reads it`.
     pub event: String,
+    /// For how much longer than usual the system ran before that.
+    #[serde(default)]
+    pub age_ns: u64,
     /// The replicas that fell, in that order, each once.
     pub falls: Vec<Fall>,
     /// The other sets of which replicas fell in its wake.

@@ -40,15 +40,16 @@ pub enum CutOff {
     Polls,
 }
 
-/// The rest of a run's budget.
+/// A run's budget, and the polls that it has spent.
 pub(crate) struct Budget {
     stop: Option<Arc<AtomicBool>>,
     polls: u64,
+    pub(crate) spent: u64,
 }
 
 impl Budget {
     pub(crate) fn new(limits: &Limits) -> Self {
-        Self { stop: limits.stop.clone(), polls: limits.polls.unwrap_or(u64::MAX) }
+        Self { stop: limits.stop.clone(), polls: limits.polls.unwrap_or(u64::MAX), spent: 0 }
     }
 
     /// Counts a poll; returns a reason to end the run, if any.
@@ -56,11 +57,8 @@ impl Budget {
         if self.stop.as_ref().is_some_and(|stop| stop.load(Ordering::Relaxed)) {
             return Some(CutOff::Stopped);
         }
-        match self.polls.checked_sub(1) {
-            Some(left) => self.polls = left,
-            None => return Some(CutOff::Polls),
-        }
-        None
+        self.spent += 1;
+        (self.spent > self.polls).then_some(CutOff::Polls)
     }
 }
 

@@ -27,12 +27,14 @@ pub(crate) struct Opening<'a> {
     pub(crate) first: String,
 }
 
-/// How much `claim` matters for the one verdict. A default about losses is open whenever the runs are few.
+/// How much `claim` matters for the one verdict. A default about losses is open whenever the runs are few, so that counts only if
+/// one has lost data.
 fn weight(claim: &ClaimAnswer) -> (bool, bool, bool, bool) {
     let (verdict, is_own) =
         (claim.correlated.verdict, ![USUAL_CLAIM, USUAL_LOSS_CLAIM].contains(&&*claim.name));
-    let is_missed = verdict == ClaimVerdict::Missed;
-    (is_missed && is_own, is_missed, is_own && verdict == ClaimVerdict::Open, claim.name != USUAL_LOSS_CLAIM)
+    let has_loss = claim.measure == Measure::Loss && claim.correlated.figure.value() > Some(0.0);
+    let (is_missed, is_open) = (verdict == ClaimVerdict::Missed, verdict == ClaimVerdict::Open);
+    (is_missed && is_own, is_missed, is_open && (is_own || has_loss), claim.name != USUAL_LOSS_CLAIM)
 }
 
 /// The entrance with the worst verdict, and among those the one with most downtime.

@@ -99,6 +99,9 @@ pub(super) fn review(
         None => spread::measure(program, &survey, &placed)?.unwrap_or_default(),
         Some(_) => Vec::new(),
     };
+    // A cluster that was too young for the row of power would be so for the review's own runs.
+    let trials = measured.iter().flat_map(|row| &row.trials);
+    servers.review.run.at_ns += trials.map(|trial| trial.age_ns).max().unwrap_or(0);
     let (fleet, surveyed) = (&fleet::of_clusters(&servers), &Surveyed::default());
     let (own, blackouts) = (&by_cluster(&servers, &measured), &BLACKOUTS[if feeds > 1 { 2 } else { 1 }..]);
     let exposed = Exposed { fleet, inputs: &inputs, surveyed, cases: &[], measured: own, blackouts };

@@ -21,9 +21,9 @@ use sim::description::{self, Work, Workload};
 use sim::fault::{Deadly, Fault, Inject};
 use sim::history::Observer;
 use sim::plan::Plan;
+use sim::world::CutOff;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
-use std::time::Duration;
 
 /// The seconds of the run that shows which processes end without any fault.
 const CALM: u64 = 70;
@@ -38,6 +38,8 @@ pub(super) struct Bench<'a> {
     pub(super) campaign: Campaign,
     /// The roles that serve.
     pub(super) roles: Vec<Role>,
+    /// For how long the system runs without load before a question.
+    pub(super) age_ns: u64,
     /// By role, how often one of its processes ends by itself without any fault, once a run has shown that.
     usual_exits: OnceLock<BTreeMap<String, usize>>,
 }
@@ -62,8 +64,8 @@ pub(super) struct Ran {
     pub(super) seen: Seen,
     /// The confirmed writes or messages that are gone in the end.
     lost: u64,
-    /// The real time that it took.
-    pub(super) wall: Duration,
+    /// Its work, which is the same on every host.
+    pub(super) polls: u64,
     seed: u64,
     run: Option<String>,
 }
@@ -75,8 +77,14 @@ impl<'a> Bench<'a> {
             start,
             campaign,
             roles: roles::serving(&system.plan, &system.idle),
+            age_ns: 0,
             usual_exits: OnceLock::new(),
         }
+    }
+
+    /// The same system, which first runs for `age_ns`.
+    pub(super) fn aged(&self, age_ns: u64) -> Self {
+        Self { age_ns, ..Self::new(self.system, self.start, self.campaign.clone()) }
     }
 
     /// The plan without faults.
@@ -153,7 +161,7 @@ impl<'a> Bench<'a> {
 
     /// The plan that asks `question` of `base`, and its window.
     pub(super) fn planned(&self, question: &Question, base: &Plan) -> (Plan, timetable::Slot) {
-        let (mut plan, slots) = timetable::plan(base, &[question], self.start.ready_ns, 0);
+        let (mut plan, slots) = timetable::plan(base, &[question], self.start.ready_ns + self.age_ns, 0);
         plan.variant = Some(question.id.clone());
         // A pipeline's run ends with its last fault, so it gets one that does nothing.
         plan.faults.extend(self.is_pipeline().then(|| {
@@ -167,12 +175,12 @@ impl<'a> Bench<'a> {
 
     /// Asks `question` of `base` in a run that is stored. A process that ends about as often without it hasn't fallen.
     pub(super) fn run(&self, question: &Question, base: &Plan) -> Result<Ran> {
-        self.run_within(question, base, Duration::MAX)
+        self.run_within(question, base, u64::MAX)
     }
 
-    /// The same, unless it takes more than this `cpu` time.
-    pub(super) fn run_within(&self, question: &Question, base: &Plan, cpu: Duration) -> Result<Ran> {
-        let mut ran = self.run_as_it_is(question, base, cpu)?;
+    /// The same, unless it takes more than these `polls`.
+    pub(super) fn run_within(&self, question: &Question, base: &Plan, polls: u64) -> Result<Ran> {
+        let mut ran = self.run_as_it_is(question, base, polls)?;
         for (role, node) in self.roles.iter().flat_map(|role| role.nodes.iter().map(move |node| (role, node)))
         {
             let exits = ran.course.own_exits(node, ran.window);
@@ -187,7 +195,7 @@ impl<'a> Bench<'a> {
         self.usual_exits.get_or_init(|| {
             let question = Question::new(Kind::Poison, &[], "there is no fault".to_owned()).lasting(CALM);
             // Without that run, each end counts.
-            let Ok(ran) = self.run_as_it_is(&question, self.plan(), Duration::MAX) else {
+            let Ok(ran) = self.run_as_it_is(&question, self.plan(), u64::MAX) else {
                 return BTreeMap::new();
             };
             let most =
@@ -196,12 +204,12 @@ impl<'a> Bench<'a> {
         })
     }
 
-    fn run_as_it_is(&self, question: &Question, base: &Plan, cpu: Duration) -> Result<Ran> {
+    fn run_as_it_is(&self, question: &Question, base: &Plan, polls: u64) -> Result<Ran> {
         let (system, (plan, slot)) = (self.system, self.planned(question, base));
         Activity::own().set(format!("measuring: {}", question.name));
         let course = Arc::new(Mutex::new(Course::new(&plan)));
         let watching = Arc::new(Mutex::new(Watching::new(&plan, vec![slot], &system.idle, Arc::default())));
-        let budget = Budget { cpu: cpu.min(system.budget.cpu), ..system.budget };
+        let budget = Budget { polls: polls.min(system.budget.polls), ..system.budget };
         let (report, cut) = system.watched_within(budget, &Arc::default(), |limits| {
             let observers: Vec<Box<dyn Observer>> =
                 vec![Box::new(Recorder(course.clone())), Box::new(Watcher(watching.clone()))];
@@ -209,12 +217,13 @@ impl<'a> Bench<'a> {
             runner::run(&plan, system.stack, options)
         })?;
         let report = match cut {
-            Some(Cut::Cpu { .. }) if cpu < system.budget.cpu => return Err(Void(TOO_BUSY.to_owned()).into()),
             Some(cut) => return Err(cut.into()),
             None => report?,
         };
         if system.is_stopped() {
             return Err(Void(OUT_OF_TIME.to_owned()).into());
+        } else if report.cut_off == Some(CutOff::Polls) {
+            return Err(Void(TOO_BUSY.to_owned()).into());
         } else if let Some(why) = report.nothing_served.clone().filter(|_| report.is_error) {
             return Err(Void(format!("its run had an error: {why}")).into());
         }
@@ -228,7 +237,7 @@ impl<'a> Bench<'a> {
             window,
             seen,
             lost,
-            wall: report.wall,
+            polls: report.polls,
             seed: plan.seed,
             run: report.stored.map(|stored| stored.name()),
         })
@@ -260,7 +269,7 @@ impl<'a> Bench<'a> {
             });
         }
         trial.losses.writes = ran.lost;
-        Ok(Trial { event, seed: ran.seed, run: ran.run.clone(), ..trial })
+        Ok(Trial { event, age_ns: self.age_ns, seed: ran.seed, run: ran.run.clone(), ..trial })
     }
 
     /// The plan in which the roles that stay down in `trial` have a restart policy, with words for that.

@@ -239,6 +239,15 @@ impl Course {
         Self::within(&self.boots, node, window).find(|at_ns| *at_ns >= fall_ns)
     }
 
+    /// Whether each node that has fallen in `window` has started again.
+    pub(super) fn have_all_returned(&self, window: Window) -> bool {
+        self.nodes.iter().all(|node| {
+            let first_ns = Self::within(&self.falls, node, window).next();
+            first_ns
+                .is_none_or(|fall_ns| Self::within(&self.boots, node, window).any(|at_ns| at_ns >= fall_ns))
+        })
+    }
+
     /// Whether `node` is down at the end of `window`, or still falls again in its last third.
     pub(super) fn stays_down(&self, node: &str, window: Window) -> bool {
         let falls = Vec::from_iter(Self::within(&self.falls, node, window));

@@ -6,12 +6,10 @@ use crate::roles::Link;
 use crate::seen::{Watcher, Watching};
 use crate::start::Start;
 use crate::system::{System, unshared};
-use anyhow::{Result, bail};
+use anyhow::Result;
 use invariants::messages::{POISON, REFUSE_WRITES, SECOND_CONSUMER, TAKE_TURNS};
 use sim::history::Observer;
 use sim::net::tap::Written;
-use sim::secrets::Mask;
-use sim::stack::Deployment;
 use sim::world;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -30,11 +28,7 @@ pub fn start(system: &mut System<'_>) -> Result<Result<Start, String>> {
     );
     settings.entry(EFFECTS_WITHIN.0.to_owned()).or_insert_with(|| EFFECTS_WITHIN.1.to_owned());
     let plan = &system.plan;
-    // This also asks the host's programs for their versions, which can't be done inside a run.
-    let deployment = Deployment::of_plan(system.stack.as_ref(), plan)?;
-    if let Err(why) = sim::host::of_plan(plan, || system.stack.check(&deployment)) {
-        bail!("{}", Mask::of(&plan.secrets).conceal(&why.to_string()));
-    }
+    scenarios::runner::check_programs(plan, system.stack.as_ref())?;
     let (course, pairs) = (Arc::new(Mutex::new(Course::new(plan))), Arc::new(Mutex::new(BTreeSet::new())));
     let heard = pairs.clone();
     let reader = move |Written { caller, callee, .. }: Written<'_>| {

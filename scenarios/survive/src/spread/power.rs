@@ -1,11 +1,11 @@
 //! Takes the power of hosts that share it.
 
-use super::bench::{Bench, OUT_OF_TIME, ReplicaSet};
+use super::bench::{Bench, OUT_OF_TIME, Ran, ReplicaSet};
 use crate::question::{Harm, Kind, Question};
 use crate::roles::Role;
 use crate::{SECOND_NS, cluster, questions};
 use anyhow::Result;
-use catalogue::spread::{Remedy, Row, SharedCause, Trial, Unjudged, words};
+use catalogue::spread::{Back, Remedy, Row, SharedCause, Trial, Unjudged, words};
 use programs::known_products::Durable;
 use sim::fault::{Inject, On};
 use sim::plan::Plan;
@@ -14,6 +14,8 @@ use std::collections::BTreeSet;
 /// The seconds without power, and those in which the system may come back.
 const DARK: u64 = 3;
 const WATCHED: u64 = 45;
+/// A program may save what it needs for a restart, such as its peers, only once a minute. Linux writes that within half a minute.
+const AGE: u64 = 100;
 
 pub(super) fn row(bench: &Bench<'_>) -> Result<Row> {
     let all = questions(bench);
@@ -112,15 +114,26 @@ fn on_first_feed(bench: &Bench<'_>, question: &Question) -> Option<Question> {
     fits.then(|| Question { harms, ..question.clone() })
 }
 
-/// The run of `question`, for the largest set of replicas that it hits. Stores count first, since only they can lose data.
+/// The run of `question`. A system that starts again and doesn't serve may only have been too young.
 fn trial(bench: &Bench<'_>, question: &Question, plan: &Plan) -> Result<Trial> {
     let ran = bench.run(question, plan)?;
+    let young = measured(bench, question, &ran)?;
+    if young.back < Back::Partly || !ran.course.have_all_returned(ran.window) {
+        return Ok(young);
+    }
+    let aged = bench.aged(AGE * SECOND_NS);
+    let old = aged.each(&[()], |()| measured(&aged, question, &aged.run(question, plan)?))?;
+    Ok(old.into_iter().flatten().find(|old| old.back < young.back).unwrap_or(young))
+}
+
+/// What `ran` has done to the largest set of replicas that it hits. Stores count first, since only they can lose data.
+fn measured(bench: &Bench<'_>, question: &Question, ran: &Ran) -> Result<Trial> {
     let rank = |set: &ReplicaSet| {
         let is_store = bench.role_of(&set.nodes[0]).is_some_and(|role| role.is_store() && !role.is_cache);
         (!ran.course.falls(&set.nodes, ran.window).is_empty(), set.replicas, is_store)
     };
     let roles = bench.replica_sets().into_iter().max_by_key(rank).map(|set| set.roles).unwrap_or_default();
-    bench.measured(&ran, &roles, question.name.clone())
+    bench.measured(ran, &roles, question.name.clone())
 }
 
 /// The plan in which stores confirm only what is on disk, `beside` another change; `None` if no such setting is known.

@@ -10,16 +10,15 @@ use programs::cluster::Setup;
 use sim::plan::Plan;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
-use std::time::Duration;
 
 /// From this share of lasting failures on, replicas that run don't serve. One operation among many may be all that fails.
 const FAILING_SHARE: f64 = 0.05;
 /// From this share on, no replica serves, even if one that keeps restarting counts as ready.
 const DOWN_SHARE: f64 = 0.9;
 
-/// A wrong value may make a program retry without a pause. Its run may take this many times as long as one with the right value.
-const SLOWER_MOST: u32 = 3;
-const CPU_LEAST: Duration = Duration::from_secs(20);
+/// A wrong value may make a program retry without a pause. Its run may take this many times the polls of one with the right value.
+const BUSIER_MOST: u64 = 3;
+const POLLS_LEAST: u64 = 500_000;
 
 /// What a run shows beside the ends of processes.
 #[derive(Clone, Copy)]
@@ -32,7 +31,7 @@ struct Signs {
     has_loss: bool,
     /// Whether a process has ended.
     has_falls: bool,
-    wall: Duration,
+    polls: u64,
 }
 
 impl Signs {
@@ -43,7 +42,7 @@ impl Signs {
             is_stalled: route.is_rolled && !(reports.is_operated && reports.blocked.is_empty()),
             has_loss: trial.losses.writes > 0,
             has_falls: !trial.falls.is_empty(),
-            wall: ran.wall,
+            polls: ran.polls,
         }
     }
 
@@ -76,10 +75,12 @@ impl<'a> Pusher<'a> {
         let (route, replacing) = (self.deployment.route(mistake, is_wrong), self.replacing(mistake));
         let plan = replacing.as_ref().unwrap_or(&self.deployment.plan);
         let usual = is_wrong.then(|| self.control(mistake).ok()).flatten();
-        let cpu = usual.map_or(Duration::MAX, |usual| CPU_LEAST.max(SLOWER_MOST * usual.wall));
+        let polls = usual.map_or(u64::MAX, |usual| POLLS_LEAST.max(BUSIER_MOST * usual.polls));
         // The system runs with the right values, so this is about the wrong one, which an imitated entrypoint may refuse.
-        let mut ran =
-            self.bench.run_within(&route.question, plan, cpu).map_err(|error| Void(format!("{error:#}")))?;
+        let mut ran = self
+            .bench
+            .run_within(&route.question, plan, polls)
+            .map_err(|error| Void(format!("{error:#}")))?;
         // A file changes before the question's first fault.
         ran.window.from_ns = ran.window.to_ns - route.question.length_ns;
         Ok((route, self.bench.measured(&ran, &mistake.roles, mistake.event.clone())?, ran))
