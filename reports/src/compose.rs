@@ -86,7 +86,26 @@ pub(crate) fn scenario(
         let project = observed::built(program, &entry, &Selection { follows_messages: true, ..selection })?;
         return observed::parsed(program, &project, None);
     }
-    let Observed { project, map } = &*Observed::of(program, &entry, overrides)?;
+    with_faults(program, &*Observed::of(program, &entry, overrides)?, faults)
+}
+
+/// The scenario of a sweep that rolls out the `new` compose file. It has the map of the `old` one.
+pub(crate) fn rolled_out(
+    program: &Program,
+    [old, new]: [&str; 2],
+    flags: &ComposeArgs,
+    overrides: &[(String, String)],
+) -> Result<Scenario> {
+    let [old, new] = [old, new].map(|word| Entry::find(program, Path::new(word), flags));
+    let observed = Observed::of(program, &old?, overrides)?.followed_by(program, &new?)?;
+    with_faults(program, &observed, Faults::OfOneStyle)
+}
+
+fn with_faults(
+    program: &Program,
+    Observed { project, map, .. }: &Observed,
+    faults: Faults,
+) -> Result<Scenario> {
     let mut scenario = observed::parsed(program, project, Some(&project.faults()))?;
     map.put(&mut scenario.settings);
     if faults == Faults::OfOneStyle {

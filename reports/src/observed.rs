@@ -22,6 +22,7 @@ const SECOND_NS: u64 = 1_000_000_000;
 pub(crate) struct Observed {
     pub(crate) project: Project,
     pub(crate) map: Map,
+    seen: Seen,
 }
 
 /// What a scout has shown of a system that is a cluster, or is meant to be one.
@@ -53,6 +54,10 @@ fn of_start(overrides: &[(String, String)]) -> Vec<(String, String)> {
     overrides.iter().filter(|(name, _)| !later.contains(&name.as_str())).cloned().collect()
 }
 
+fn selection(program: &Program, entry: &Entry) -> Selection {
+    Selection { tests_cluster: true, follows_messages: true, ..entry.selection(program) }
+}
+
 fn jobs(map: &Map) -> impl Iterator<Item = String> {
     map.programs.iter().filter(|(_, life)| **life == Life::Job).map(|(role, _)| role.clone())
 }
@@ -76,8 +81,7 @@ impl Observed {
     }
 
     fn new(program: &Program, entry: &Entry, overrides: &[(String, String)]) -> Result<Self> {
-        let mut selection =
-            Selection { tests_cluster: true, follows_messages: true, ..entry.selection(program) };
+        let mut selection = selection(program, entry);
         let mut project = built(program, entry, &selection)?;
         if let Some(seen) = peers(program, &project, overrides)? {
             selection.seen = seen;
@@ -104,9 +108,15 @@ impl Observed {
             selection.seen.has_leader = led_ns.is_some();
             project = built(program, entry, &selection)?;
         }
-        map.programs.extend(selection.seen.jobs.into_iter().map(|role| (role, Life::Job)));
+        map.programs.extend(selection.seen.jobs.iter().map(|role| (role.clone(), Life::Job)));
         map.is_aimed = project.is_aimed(overrides);
-        Ok(Self { project, map })
+        Ok(Self { project, map, seen: selection.seen })
+    }
+
+    /// The next version of this system, which is in `entry`. It isn't started, since a rollout is to show whether it can be.
+    pub(crate) fn followed_by(&self, program: &Program, entry: &Entry) -> Result<Self> {
+        let selection = Selection { seen: self.seen.clone(), ..selection(program, entry) };
+        Ok(Self { project: built(program, entry, &selection)?, map: self.map.clone(), seen: selection.seen })
     }
 }
 

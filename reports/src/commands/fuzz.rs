@@ -33,7 +33,7 @@ use scenarios::store::Store;
 use serde_json::{Value, json};
 use sim::text::{counted, harmless};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
@@ -160,8 +160,10 @@ fn show_software(program: &Program, batch: &Batch, is_sweep: bool) -> Result<()>
 
 fn select(program: &Program, arguments: &FuzzArgs, suites: Option<&suite::Suites<'_>>) -> Result<Selection> {
     let faults = if arguments.sweep { Faults::OfOneStyle } else { Faults::All };
-    let import = |word: &str| {
-        crate::compose::scenario(program, word, &arguments.compose, faults, &arguments.overrides())
+    let (flags, overrides) = (&arguments.compose, &arguments.overrides());
+    let import = |word: &str| match arguments.from.as_deref().filter(|old| Path::new(old).exists()) {
+        Some(old) => crate::compose::rolled_out(program, [old, word], flags, overrides),
+        None => crate::compose::scenario(program, word, flags, faults, overrides),
     };
     if let Some(suites) = suites {
         let selection = selection::select(program.stack.as_ref(), &suites.files(), &[], import)?;
@@ -170,10 +172,7 @@ fn select(program: &Program, arguments: &FuzzArgs, suites: Option<&suite::Suites
     let wanted =
         Vec::from_iter(arguments.scenarios.iter().map(|word| selection::or_stored(word, &program.store())));
     let wanted = crate::compose::with_declared(&wanted);
-    let mut selection = selection::select(program.stack.as_ref(), &wanted, &arguments.exclude, import)?;
-    for scenario in &mut selection.scenarios {
-        crate::compose::add_map(program, scenario, &arguments.overrides())?;
-    }
+    let selection = selection::select(program.stack.as_ref(), &wanted, &arguments.exclude, import)?;
     if !wanted.is_empty() && selection.scenarios.is_empty() && !program.common.quiet {
         eprintln!(
             "note: a plan runs once, as it is; with `--around`, it is varied, and `--seeds` and `--set` apply"
@@ -184,6 +183,10 @@ fn select(program: &Program, arguments: &FuzzArgs, suites: Option<&suite::Suites
     }
     #[cfg(not(hogwash_lean))]
     let selection = super::survive::begin_with(program, arguments, selection)?;
+    let mut selection = selection;
+    for scenario in &mut selection.scenarios {
+        crate::compose::add_map(program, scenario, overrides)?;
+    }
     Ok(selection)
 }
 
