@@ -1,5 +1,5 @@
-//! A member of a cluster that ends before the first request and the first fault is set up wrongly. That is no verdict on it.
-//! Nor is there one on an image if the host's program that stands in for it never starts.
+//! A member of a cluster that ends before the first request and the first fault is set up wrongly, unless it joins after a restart.
+//! That is no verdict on it. Nor is there one on an image if the host's program that stands in for it never starts.
 
 use crate::general::processes::Log;
 use crate::names::Names;
@@ -7,44 +7,66 @@ use crate::tolerances::LOG_RECENT_NS;
 use sim::description::{Work, Workload, runs_once};
 use sim::history::{Down, Event, Fact, NodeIndex};
 use sim::plan::Plan;
-use sim::stack::{CLUSTER, IMAGE, is_image_path};
+use sim::stack::{CLUSTER, IMAGE, RESTART, is_image_path};
 use std::collections::BTreeMap;
 
 /// Watches the start of a plan's clusters.
 pub(crate) struct Formation {
-    /// The cluster and the last lines of each member, until the start is over.
-    members: BTreeMap<NodeIndex, (String, Log)>,
+    /// Until the start is over.
+    members: BTreeMap<NodeIndex, Member>,
+    /// The first end of a member that is restarted. It counts only if clients never get to their first request.
+    pending: Option<String>,
+}
+
+struct Member {
+    cluster: String,
+    log: Log,
+    has_restart_policy: bool,
 }
 
 impl Formation {
     pub(crate) fn new(plan: &Plan) -> Self {
         let members = (0..).zip(&plan.nodes).filter_map(|(index, node)| {
-            let name =
-                plan.settings.get(&format!("{}.{CLUSTER}", node.role)).filter(|name| !name.is_empty())?;
-            Some((NodeIndex(index), (name.clone(), Log::default())))
+            let key = |key: &str| plan.settings.get(&format!("{}.{key}", node.role));
+            let cluster = key(CLUSTER).filter(|name| !name.is_empty())?.clone();
+            let has_restart_policy =
+                key(RESTART).is_some_and(|policy| ["docker", "on-failure"].contains(&policy.as_str()));
+            Some((NodeIndex(index), Member { cluster, log: Log::default(), has_restart_policy }))
         });
-        Self { members: members.collect() }
+        Self { members: members.collect(), pending: None }
+    }
+
+    /// Whether `node` may end now, and leave its next attempt to join to its restart policy.
+    pub(crate) fn may_retry(&self, node: NodeIndex) -> bool {
+        self.members.get(&node).is_some_and(|member| member.has_restart_policy)
     }
 
     /// Why a cluster doesn't form, if `event` shows that.
     pub(crate) fn error(&mut self, event: &Event, names: &Names) -> Option<String> {
         match &event.fact {
-            Fact::FaultStart { .. }
-            | Fact::Submit { .. }
+            Fact::Submit { .. }
             | Fact::Read { .. }
             | Fact::Write { .. }
             | Fact::Publish { .. }
-            | Fact::Transact { .. }
-            | Fact::Healed {} => self.members.clear(),
+            | Fact::Transact { .. } => {
+                self.members.clear();
+                self.pending = None;
+            }
+            Fact::FaultStart { .. } | Fact::Healed {} | Fact::RunError { .. } | Fact::End { .. } => {
+                self.members.clear();
+                return self.pending.take();
+            }
             Fact::Exit { cause: cause @ (Down::Returned | Down::OutOfMemory) } => {
-                let (cluster, log) = self.members.get(&event.node)?;
+                let Member { cluster, log, has_restart_policy } = self.members.get(&event.node)?;
                 let why = log.why_ended(event.at_ns).filter(|_| *cause == Down::Returned);
                 let (node, why) = (names.name(event.node), why.unwrap_or_else(|| cause.to_string()));
-                return Some(format!(
-                    "the cluster `{cluster}` doesn't form: {node} ends at its start: {why}"
-                ));
+                let error = format!("the cluster `{cluster}` doesn't form: {node} ends at its start: {why}");
+                if !has_restart_policy || *cause != Down::Returned || log.shows_bug(event.at_ns) {
+                    return Some(error);
+                }
+                self.pending.get_or_insert(error);
             }
-            fact => self.members.get_mut(&event.node)?.1.hear(event.at_ns, fact),
+            fact => self.members.get_mut(&event.node)?.log.hear(event.at_ns, fact),
         }
         None
     }

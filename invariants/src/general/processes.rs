@@ -4,6 +4,7 @@ mod panics;
 mod registration;
 
 use crate::bounds::{Bound, Keepers};
+use crate::formation::Formation;
 use crate::logs::without_colours;
 use crate::names::Names;
 use crate::reason::{self, defect};
@@ -59,6 +60,7 @@ struct Processes {
     to_come: Vec<usize>,
     panics: Panics,
     registration: RegistrationTimeout,
+    formation: Formation,
     violations: Violations,
     booted: u64,
     /// The first command of an operator that failed. The run lacks what that was to do.
@@ -86,6 +88,7 @@ impl Processes {
             to_come: vec![0; plan.nodes.len()],
             panics: Panics::new(plan),
             registration: RegistrationTimeout::new(plan),
+            formation: Formation::new(plan),
             violations: Violations::default(),
             booted: 0,
             failed_command: None,
@@ -153,7 +156,9 @@ impl Processes {
     /// Whether a process ended by itself; if so, it is reported.
     fn judge(&mut self, event: &Event) -> bool {
         self.registration.observe(event);
+        let is_set_up_wrongly = self.formation.error(event, &self.names).is_some();
         match &event.fact {
+            Fact::Exit { .. } if !is_set_up_wrongly && self.formation.may_retry(event.node) => {}
             Fact::Exit { cause: Down::Returned } if self.registration.has_timed_out(event) => {}
             Fact::Exit { cause: Down::Returned } if self.is_planned(event.node.0 as usize) => {}
             Fact::Boot { .. } => {
@@ -313,7 +318,7 @@ impl Log {
     }
 
     /// Whether the program has ended at `now_ns` by a bug, and not by its own decision.
-    fn shows_bug(&self, now_ns: u64) -> bool {
+    pub(crate) fn shows_bug(&self, now_ns: u64) -> bool {
         let last = self.lines.iter().filter(|(at_ns, _)| now_ns <= at_ns + LOG_LAST_NS);
         let lines = Vec::from_iter(last.map(|(_, line)| without_colours(line)));
         self.ended.as_ref().is_some_and(defect::is_fatal_bug)
