@@ -175,3 +175,84 @@ fn the_client_of_s3_signs_for_the_region_that_the_server_names() {
     let folder = cluster_of(&format!("{REGIONAL}{NODE}"), 7000, "x-hogwash: { user: a, password: b }");
     folder.says("import", 0, &["one cluster"]);
 }
+
+/// A server that ends if two clients make its bucket at once.
+const SLOW_BUCKET: &str = r#"
+import http.server, os, threading, time
+objects, making = {}, threading.Lock()
+
+class Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+    def do_GET(self):
+        body = self.rfile.read(int(self.headers.get("content-length", 0)))
+        if self.path.count("/") == 1:
+            making.acquire(blocking=False) or os._exit(1)
+            time.sleep(0.6)
+            objects["bucket"] = b""
+            making.release()
+        elif "bucket" in objects and self.command != "GET":
+            objects[self.path] = body if self.command == "PUT" else None
+        found = objects.get(self.path) if self.command == "GET" else objects.get("bucket")
+        self.send_response(404 if found is None else 200)
+        self.send_header("content-length", str(len(found or b"")))
+        self.end_headers()
+        self.wfile.write(found or b"")
+    do_PUT = do_DELETE = do_GET
+
+http.server.ThreadingHTTPServer(("", 9000), Handler).serve_forever()
+"#;
+
+#[test]
+fn only_one_client_of_s3_makes_the_bucket() {
+    needs_programs!();
+    let scenario = "name = 'bucket'\nduration = '2s'\nworkload = { client = 's3', rate = '20/s' }\n\
+        nodes.store = { run = 'python3 -S /store.py', volumes = './store.py:/store.py', ready = 9000 }\n";
+    Folder::with(&[("bucket.toml", scenario), ("store.py", SLOW_BUCKET)]).says(
+        "run bucket.toml",
+        0,
+        &["HELD"],
+    );
+}
+
+/// A member that knows no `ROLE`, and sends its clients to `north`. `south` joins at its second start, and `west` answers late.
+const REDIRECTING: &str = r#"
+import os, socketserver, sys, threading, time
+name, values = sys.argv[1], {}
+if name == "south" and not os.path.exists("/tried"):
+    open("/tried", "w").close()
+    sys.exit("ERROR no leader yet")
+
+class Handler(socketserver.StreamRequestHandler):
+    def handle(self):
+        while (line := self.rfile.readline()).startswith(b"*"):
+            command, *words = [self.rfile.readline().strip() for _ in range(2 * int(line[1:]))][1::2]
+            if command not in (b"GET", b"SET", b"DEL"):
+                answer = b"-unknown command"
+            elif name != "north":
+                answer = b"-MOVED 0 north:6379"
+            elif command == b"GET":
+                answer = b"+" + values[words[0]] if words[0] in values else b"$-1"
+            else:
+                values[words[0]], answer = words[-1], b"+OK"
+            self.wfile.write(answer + b"\r\n")
+
+store = socketserver.ThreadingTCPServer(("", 6379), Handler)
+threading.Timer(9 if name == "west" else 0, store.serve_forever).start()
+"#;
+
+#[test]
+fn members_may_join_late_or_after_a_restart_and_their_redirections_show_the_leader() {
+    needs_programs!();
+    let folder = cluster_of(&format!("{REDIRECTING}{NODE}"), 7000, "");
+    let path = |name: &str| folder.0.path().join(name);
+    let compose = std::fs::read_to_string(path("compose.yaml")).unwrap();
+    std::fs::write(path("compose.yaml"), compose.replace("{ command", "{ restart: on-failure, command"))
+        .unwrap();
+    folder.says("import --output ring.toml", 0, &["one cluster"]);
+    let scenario = std::fs::read_to_string(path("ring.toml")).unwrap();
+    for line in ["north:6379, south:6379, west:6379", "leader-of"] {
+        assert!(scenario.contains(line), "{line}\n{scenario}");
+    }
+    folder.says("run ring.toml --set faults=partitions", 0, &["HELD", "south-1 exits", "100 % succeeded"]);
+    folder.says("events latest --kind invoke", 0, &["replica=north-1 request=the same, after a redirection"]);
+}

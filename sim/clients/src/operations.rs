@@ -412,7 +412,10 @@ impl Caller {
                     record(Fact::Write { id, key, value: output, over });
                 }
                 watched::send(&settings.store, key, id, Some(output));
-                timeout(left(), connection.set(key, value)).await.map_err(unanswered)??;
+                if let Err(trouble) = timeout(left(), connection.set(key, value)).await.map_err(unanswered)? {
+                    self.pool.keep_after(&trouble, settings, endpoint, connection);
+                    return Err(trouble);
+                }
                 connection.record_redirection(id);
                 watched::confirm(&settings.store, key, id);
                 record(Fact::Written { id });
@@ -426,7 +429,13 @@ impl Caller {
                 record(Fact::Read { id, key: settings.name(key), session });
                 let expected = watched::expected(&settings.store, key);
                 let get = connection.get(key, settings.read_anywhere);
-                let found = timeout(left(), get).await.map_err(unanswered)??;
+                let found = match timeout(left(), get).await.map_err(unanswered)? {
+                    Ok(found) => found,
+                    Err(trouble) => {
+                        self.pool.keep_after(&trouble, settings, endpoint, connection);
+                        return Err(trouble);
+                    }
+                };
                 connection.record_redirection(id);
                 let values = Vec::from_iter(found.iter().map(|it| value::digest(it, settings.value_bytes)));
                 found.iter().for_each(|text| value::record_if_foreign(text, settings.value_bytes));

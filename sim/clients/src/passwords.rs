@@ -6,6 +6,8 @@ use hmac::{EagerHash, Hmac, KeyInit, Mac};
 use md5::Md5;
 use sha1::Sha1;
 use sha2::{Digest, Sha256};
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 
 /// The client's first message in SCRAM, without channel binding. PostgreSQL knows the user already, and nobody replays a
 /// simulated login, so the nonce is fixed.
@@ -13,12 +15,20 @@ pub(super) const SCRAM_FIRST: &str = "n,,n=,r=hogwash";
 /// Hashing takes real time, which no timeout of the simulation ends.
 const ITERATIONS_MOST: u32 = 1_000_000;
 
+thread_local! {
+    /// The keys of SCRAM, by their first round and the number of rounds. Clients log in again after each error.
+    static KEYS: RefCell<BTreeMap<(Vec<u8>, u32), Vec<u8>>> = RefCell::default();
+}
+
 /// The client's last message in SCRAM with the hash `H` (RFC 7677), after the first ones of both; `None` if the server's is malformed.
 pub(super) fn scram<H: EagerHash>(password: &str, [client, server]: [&str; 2]) -> Option<String> {
     let field = |name: &str| server.split(',').find_map(|field| field.strip_prefix(name));
     let salt = STANDARD.decode(field("s=")?).ok()?;
     let iterations = field("i=")?.parse().ok().filter(|count| *count <= ITERATIONS_MOST)?;
-    let key = mac::<H>(&salted::<H>(password, &salt, iterations), b"Client Key");
+    let key = KEYS.with_borrow_mut(|keys| {
+        let key = || mac::<H>(&salted::<H>(password, &salt, iterations), b"Client Key");
+        keys.entry((salted::<H>(password, &salt, 1), iterations)).or_insert_with(key).clone()
+    });
     let last = format!("c=biws,r={}", field("r=")?);
     let signed = format!("{},{server},{last}", client.strip_prefix("n,,")?);
     let signature = mac::<H>(&H::digest(&key), signed.as_bytes());

@@ -55,6 +55,22 @@ impl Pool {
     pub(super) fn give_back(&self, endpoint: &Endpoint, connection: Connection) {
         lock(&self.idle).entry(endpoint.clone()).or_default().push(connection);
     }
+
+    /// Keeps a connection to a standby of PostgreSQL that has answered with `trouble`. Each new one costs the run a process, and
+    /// clients ask all standbys again and again during a failover.
+    pub(super) fn keep_after(
+        &self,
+        trouble: &Trouble,
+        settings: &Settings,
+        endpoint: &Endpoint,
+        connection: Connection,
+    ) {
+        if settings.is_spread
+            && matches!((&connection, trouble), (Connection::Postgres(_), Trouble::Unavailable(_)))
+        {
+            self.give_back(endpoint, connection);
+        }
+    }
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -6,6 +6,7 @@ use super::leader::{Replica, Standing};
 use super::settings::{Endpoint, Settings};
 use super::wire::{Wire, strange};
 use super::{About, Speak, Trouble};
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::io;
 
@@ -49,6 +50,11 @@ const LATER: [&str; 10] = [
 /// Redirections that are followed for one command.
 const REDIRECTIONS_MOST: usize = 5;
 
+thread_local! {
+    /// Whether a node has sent the question for its role to another, as the followers of Raft do. Each world has its own thread.
+    static HAS_ONE_LEADER: Cell<bool> = const { Cell::new(false) };
+}
+
 /// The values of an answer, without their nesting, or the server's error.
 type Answer = Result<Values, String>;
 pub(super) type Values = Vec<Option<String>>;
@@ -64,13 +70,16 @@ impl Speak for Connection {
 
     async fn get(&mut self, key: &str, is_local: bool) -> Result<Option<String>, Trouble> {
         let key = format!("{}{key}", self.prefix);
-        if is_local || !self.has_others {
+        // Such a leader may pass `ROLE` through its log, which would make a stale read wait for the quorum.
+        if is_local || !self.has_others || HAS_ONE_LEADER.get() {
             return self.follow(&["GET", &key]).await;
         }
         let [role, value] = ask_two(&mut self.wire, [&["ROLE"], &["GET", &key]]).await?;
+        HAS_ONE_LEADER.set(HAS_ONE_LEADER.get() || role.as_ref().is_err_and(|error| is_redirection(error)));
         match (role.map(first), value.map(first)) {
             // In a cluster, another node has the key.
             (_, Err(error)) if is_redirection(&error) => self.follow(&["GET", &key]).await,
+            (Err(error), value) if is_unknown_command(&error) => value.map_err(trouble),
             (Err(error), _) | (_, Err(error)) => Err(trouble(error)),
             (Ok(Some(role)), _) if !takes_writes(&role) => {
                 Err(Trouble::unavailable(format!("it is a {role}")))
@@ -99,10 +108,20 @@ impl Replica for Connection {
     }
 
     async fn standing(&mut self) -> Result<Standing, Trouble> {
+        let mut answer = ask_one(&mut self.wire, &["ROLE"]).await?;
+        if answer.as_ref().is_err_and(|error| is_unknown_command(error)) {
+            // Followers may serve reads, but no write.
+            answer = ask_one(&mut self.wire, &["DEL", "hogwash:role"]).await?;
+        }
+        if answer.as_ref().is_err_and(|error| is_redirection(error)) {
+            HAS_ONE_LEADER.set(true);
+            return Ok(Standing::Follows);
+        }
         // A primary answers with its offset, and then with its replicas.
-        Ok(match &self.values(&["ROLE"]).await?[..] {
+        Ok(match &answer.map_err(trouble)?[..] {
             [Some(role), ..] if !takes_writes(role) => Standing::Follows,
             [_, _, _, ..] => Standing::Leads,
+            _ if HAS_ONE_LEADER.get() => Standing::Leads,
             _ => Standing::Alone,
         })
     }
@@ -116,7 +135,7 @@ impl Connection {
 
     /// Sends `command` to the node that has its key.
     pub(super) async fn values(&mut self, command: &[&str]) -> Result<Values, Trouble> {
-        let mut answer = ask(&mut self.wire, &[command]).await?.pop().unwrap_or(Ok(Vec::new()));
+        let mut answer = ask_one(&mut self.wire, command).await?;
         self.redirected = None;
         for _ in 0..REDIRECTIONS_MOST {
             let Some((endpoint, is_asking)) = answer.as_ref().err().and_then(|error| self.elsewhere(error))
@@ -131,7 +150,9 @@ impl Connection {
             };
             let asking: &[&[&str]] = if is_asking { &[&["ASKING"], command] } else { &[command] };
             answer = ask(&mut wire, asking).await?.pop().unwrap_or(Ok(Vec::new()));
-            self.redirected = answer.is_ok().then(|| endpoint.clone());
+            // A redirection may have any of a node's names.
+            let node = wire.peer().map_or_else(|| endpoint.node.clone(), |address| address.to_string());
+            self.redirected = answer.is_ok().then_some(Endpoint { node, port: endpoint.port });
             self.others.insert(endpoint, wire);
         }
         answer.map_err(trouble)
@@ -152,7 +173,7 @@ impl Connection {
     }
 }
 
-/// `endpoint` with its node's name, if a redirection has given its address.
+/// `endpoint` with its node's name in place of its address.
 pub(super) fn named(endpoint: Endpoint) -> Endpoint {
     #[cfg(not(live))]
     if let Some(index) = endpoint.node.parse().ok().and_then(sim::net::overlay::node_at)
@@ -176,9 +197,13 @@ async fn health(settings: &Settings, member: &Endpoint) -> Result<(), Trouble> {
 async fn connect(endpoint: &Endpoint, password: &str) -> Result<Wire, Trouble> {
     let mut wire = Wire::connect(endpoint).await.map_err(Trouble::unavailable)?;
     if !password.is_empty() {
-        ask(&mut wire, &[&["AUTH", password]]).await?.pop().unwrap_or(Ok(Vec::new())).map_err(trouble)?;
+        ask_one(&mut wire, &["AUTH", password]).await?.map_err(trouble)?;
     }
     Ok(wire)
+}
+
+async fn ask_one(wire: &mut Wire, command: &[&str]) -> Result<Answer, Trouble> {
+    Ok(ask(wire, &[command]).await?.pop().unwrap_or(Ok(Vec::new())))
 }
 
 async fn ask_two(wire: &mut Wire, commands: [&[&str]; 2]) -> Result<[Answer; 2], Trouble> {
@@ -245,6 +270,10 @@ fn is_redirection(error: &str) -> bool {
     error.starts_with("MOVED ") || error.starts_with("ASK ")
 }
 
+fn is_unknown_command(error: &str) -> bool {
+    error.trim_start_matches("ERR ").starts_with("unknown command")
+}
+
 fn trouble(error: String) -> Trouble {
     let code = error.split_whitespace().next().unwrap_or_default();
     match code {
@@ -255,7 +284,7 @@ fn trouble(error: String) -> Trouble {
         "NOAUTH" | "WRONGPASS" => Trouble::refused(401, error),
         "DENIED" | "-DENIED" | "NOPERM" => Trouble::refused(403, error),
         "WRONGTYPE" | "CROSSSLOT" => Trouble::refused(500, error),
-        _ if error.starts_with("ERR unknown command") => Trouble::refused(500, error),
+        _ if is_unknown_command(&error) => Trouble::refused(500, error),
         // A proxy also reports that the server behind it didn't answer.
         _ => Trouble::unknown(error),
     }

@@ -4,7 +4,11 @@
 use super::passwords::{hex, hmac};
 use super::settings::{Endpoint, Login, Settings};
 use super::{About, Speak, Trouble, Why, http};
+use futures_util::lock::Mutex;
 use sha2::{Digest, Sha256};
+use sim::time::Instant;
+use std::sync::Arc;
+use std::time::Duration;
 
 pub(super) const ABOUT: About = About { settings: &[super::settings::BUCKET], ..About::plain("s3", 9000) };
 
@@ -13,6 +17,13 @@ impl super::Operate for Connection {}
 /// The default region, which most other servers than Amazon's accept too.
 const REGION: &str = "us-east-1";
 const SKEWED: &str = "RequestTimeTooSkewed";
+/// A new bucket may take this long to reach all servers.
+const ON_ITS_WAY: Duration = Duration::from_secs(1);
+
+thread_local! {
+    /// When a client last made a bucket. Each world has its own thread.
+    static MAKING: Arc<Mutex<Option<Instant>>> = Arc::default();
+}
 
 #[derive(Debug)]
 pub(super) struct Connection {
@@ -48,13 +59,13 @@ impl Speak for Connection {
     }
 
     async fn set(&mut self, key: &str, value: &str) -> Result<(), Trouble> {
-        let mut answer = self.ask("PUT", &format!("/{key}"), value).await?;
+        let path = format!("/{key}");
+        let mut answer = self.ask("PUT", &path, value).await?;
         if matches!(answer, Err((404, _))) {
-            match self.ask("PUT", "", "").await? {
-                // Another client may have made the bucket meanwhile.
-                Ok(_) | Err((409, _)) => answer = self.ask("PUT", &format!("/{key}"), value).await?,
-                Err(error) => answer = Err(error),
-            }
+            answer = match self.make_bucket().await? {
+                Ok(_) | Err((409, _)) => self.ask("PUT", &path, value).await?,
+                error => error,
+            };
         }
         answer.map(drop).map_err(trouble)
     }
@@ -76,6 +87,19 @@ impl Speak for Connection {
 }
 
 impl Connection {
+    /// Clients take turns, as if an operator had made the bucket. Otherwise each might get it onto too few of a cluster's servers.
+    async fn make_bucket(&mut self) -> Result<Answer, Trouble> {
+        let turns = MAKING.with(Arc::clone);
+        let mut made = turns.lock().await;
+        // The client before it may have just made the bucket.
+        if made.is_some_and(|made| made.elapsed() < ON_ITS_WAY) {
+            return Ok(Ok(String::new()));
+        }
+        let answer = self.ask("PUT", "", "").await?;
+        *made = answer.is_ok().then(Instant::now);
+        Ok(answer)
+    }
+
     /// Sends a request for `path` in the bucket. As AWS's SDKs do, it goes by the server's region and clock once that has refused
     /// its own.
     async fn ask(&mut self, method: &str, path: &str, body: &str) -> Result<Answer, Trouble> {

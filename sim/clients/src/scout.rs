@@ -29,6 +29,8 @@ const WRITING: Duration = Duration::from_secs(3);
 const PAUSES: [u64; 7] = [0, 1, 2, 4, 8, 12, 16];
 /// The rounds after which the scout leaves servers that speak none of its protocols.
 const ROUNDS_LEAST: usize = 3;
+/// The pauses while a member doesn't answer yet where its peer has taken a write. It may still copy that one's data.
+const LATE_PAUSES: [u64; 22] = [4; 22];
 /// PostgreSQL's question whether the server has TLS.
 const SSL_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 /// The key of the [`Report`] in [`Fact::Discover`].
@@ -127,6 +129,14 @@ impl Report {
         Some(Self { begun_ns, ports: ports.into_iter().map(port).collect(), writer })
     }
 
+    /// Whether `role` speaks no known protocol yet, although a peer has taken a write on the port with this `number`.
+    fn misses(&self, orders: &Orders, role: &String, number: u16) -> bool {
+        let mut speaking = self.ports.iter().filter(|port| port.client.is_some());
+        let is_peer = |other| orders.alike.iter().any(|set| set.contains(role) && set.contains(other));
+        speaking.clone().all(|port| port.role != *role)
+            && speaking.any(|port| port.number == number && port.error.is_none() && is_peer(&port.role))
+    }
+
     fn fact(&self) -> Fact {
         let ports = self.ports.iter().map(|port| json!([port.role, port.number, port.client, port.error]));
         let report = json!([self.begun_ns, Value::from_iter(ports), self.writer]);
@@ -150,7 +160,7 @@ pub async fn scout(deployment: &Deployment, orders: &Orders) {
         numbers.iter().map(|port| (node.role.clone(), Endpoint { node: node.name.clone(), port: *port }))
     }));
     let mut endpoints = Vec::new();
-    for (round, pause) in (1..).zip(PAUSES).filter(|_| links.is_some()) {
+    for (round, pause) in (1..).zip(PAUSES.into_iter().chain(LATE_PAUSES)).filter(|_| links.is_some()) {
         sleep(Duration::from_secs(pause)).await;
         let answers = join_all(closed.iter().map(|(_, endpoint)| greet(endpoint))).await;
         for ((role, endpoint), answer) in std::mem::take(&mut closed).into_iter().zip(answers) {
@@ -159,12 +169,24 @@ pub async fn scout(deployment: &Deployment, orders: &Orders) {
                 continue;
             };
             let client = protocol.map(|protocol| protocol.about().name.to_owned());
-            report.ports.push(Port { role, number: endpoint.port, client, error: None });
-            endpoints.push(endpoint);
+            if let Some(index) = endpoints.iter().position(|known| *known == endpoint) {
+                report.ports[index].client = client;
+            } else {
+                report.ports.push(Port { role, number: endpoint.port, client, error: None });
+                endpoints.push(endpoint);
+            }
         }
         write_all(deployment, orders, &endpoints, &mut report).await;
         let has_client = report.ports.iter().any(|port| port.client.is_some());
-        if report.writer.is_some() || round >= ROUNDS_LEAST && !has_client {
+        let is_late = |(role, endpoint): &(String, Endpoint)| report.misses(orders, role, endpoint.port);
+        // A member may open its port long before it answers there.
+        let open = report.ports.iter().map(|port| port.role.clone()).zip(endpoints.iter().cloned());
+        closed.extend(Vec::from_iter(open.filter(|one| is_late(one) && !closed.contains(one))));
+        let is_over = match report.writer {
+            Some(_) => !closed.iter().any(is_late),
+            None => round >= if has_client { PAUSES.len() } else { ROUNDS_LEAST },
+        };
+        if is_over {
             break;
         }
     }

@@ -80,6 +80,11 @@ impl Wire {
         Ok(true)
     }
 
+    /// The server's address, while the connection is open.
+    pub(super) fn peer(&self) -> Option<std::net::IpAddr> {
+        Some(self.stream.as_ref()?.peer_addr().ok()?.ip())
+    }
+
     pub(super) fn close(&mut self) {
         self.stream = None;
     }
