@@ -229,7 +229,7 @@ pub(super) struct Tested {
     start_seconds: u64,
     /// Whether a manager replaces its primary, as Sentinel does.
     is_managed: bool,
-    /// The roles of such managers, if they are in none of the groups.
+    /// The roles of such managers and of the servers that its members call, if they are in none of the groups.
     managers: Vec<String>,
     /// The keys of `[workload]`.
     pub(super) workload: Vec<(&'static str, String)>,
@@ -334,8 +334,14 @@ fn observed(project: &mut Project, seen: &Seen) -> Result<Option<Tested>> {
                 .collect()
         }
     };
-    let managers = Vec::from_iter(managers(services).filter(|role| first.is_called_by(role)));
+    let mut managers = Vec::from_iter(managers(services).filter(|role| first.is_called_by(role)));
     let is_managed = !managers.is_empty() || rest.iter().any(|other| other.manages(first));
+    let is_single = |index: &usize| {
+        all.iter().all(|peers| !peers.members.contains(index))
+            && groups.iter().flat_map(|group| &group.0).all(|server| server.index != *index)
+    };
+    let singles = (0..services.len()).filter(is_single).map(|index| services[index].role());
+    managers.extend(Vec::from_iter(singles.filter(|role| first.calls(role) && !managers.contains(role))));
     let declared = Vec::from_iter(all.iter().enumerate().map(|(index, group)| {
         let keys = match index {
             0 if is_managed => vec![(FAILOVER, quoted("manager"))],

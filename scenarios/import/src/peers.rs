@@ -144,6 +144,10 @@ impl<'a> Group<'a> {
         self.roles().iter().any(|own| self.seen.calls(role, own))
     }
 
+    pub(super) fn calls(&self, role: &str) -> bool {
+        self.roles().iter().any(|own| self.seen.calls(own, role))
+    }
+
     /// Whether its members only copy one primary, in the protocol of a store, and no service elects a leader for them. A member
     /// that writes to the primary does more, such as to sign up for a failover.
     pub(super) fn only_follows(&self) -> bool {
@@ -212,12 +216,15 @@ mod tests {
 
     const MEMBERS: &str = "services:\n  a: { command: cat }\n  b: { command: cat }\n  c: { command: cat }\n";
 
-    /// The scenario of [`MEMBERS`] and these `further` services, if the `callers` call `a`, and the `writers` write to it.
+    /// The scenario of [`MEMBERS`] and these `further` services, if the `callers` call `a` or the role after their name, and the `writers` write to it.
     fn scenario(further: &str, callers: &[&str], writers: &[&str]) -> String {
         let ports =
             ["a", "b", "c"].map(|role| json!([role, 6666, "redis", (role != "a").then_some("READONLY")]));
         let settings = json!({ "scout": [0, ports, ["redis", 0]] }).to_string();
-        let link = |from| json!({ "from": from, "to": "a", "port": 6666, "protocol": "redis" });
+        let link = |caller: &&str| {
+            let (from, to) = caller.split_once(' ').unwrap_or((caller, "a"));
+            json!({ "from": from, "to": to, "port": 6666, "protocol": "redis" })
+        };
         let place = |writer| json!({ "writer": writer, "store": "a" });
         let seen = Seen {
             links: serde_json::from_value(callers.iter().map(link).collect()).unwrap(),
@@ -244,5 +251,11 @@ mod tests {
         assert!(managed.contains("failover = \"manager\""), "{managed}");
         assert!(managed.contains("to = { role = \"a, b, c, watcher\" }"), "{managed}");
         assert!(scenario(watcher, &["b", "c"], &[]).contains("failover = \"none\""));
+    }
+
+    #[test]
+    fn a_cut_parts_a_member_from_the_single_server_that_it_calls() {
+        let cut = scenario("  arbiter: { command: cat arbiter }\n", &["b", "c", "a arbiter"], &[]);
+        assert!(cut.contains("to = { role = \"a, b, c, arbiter\" }"), "{cut}");
     }
 }

@@ -71,7 +71,11 @@ impl Role {
         let words = |name: &str| key(name).split_whitespace().map(str::to_owned).collect();
         let instance = Instance::of_role(revealed, name);
         let clear = |key: &str| revealed.get(&format!("{name}.{key}")).cloned().unwrap_or_default();
-        let is_cache = |kind: Kind| kind == Kind::Cache || kind.holds_data() && name.contains("cache");
+        // A cluster that is tested for its own sake may keep its data in ways that its product doesn't know.
+        let is_tested = !key(sim::stack::CLUSTER).is_empty()
+            && sim::description::Workload::of(&plan.settings).has_own_data();
+        let is_cache =
+            |kind: Kind| !is_tested && (kind == Kind::Cache || kind.holds_data() && name.contains("cache"));
         Self {
             name: name.to_owned(),
             nodes: plan.nodes.iter().filter(|node| node.role == name).map(|node| node.name.clone()).collect(),
@@ -80,7 +84,9 @@ impl Role {
                 || key(sim::description::DUTY) == "cache"
                 || setting(plan, "workload.caches").split_whitespace().any(|cache| cache == name),
             instance,
-            is_outside: key("outside") == "true",
+            is_outside: key("outside") == "true"
+                || sim::stack::listed_roles(setting(plan, invariants::messages::MANAGED))
+                    .any(|role| role == name),
             is_program: !key("run").is_empty() || !key("image").is_empty(),
             is_once: sim::description::runs_once(key),
             restart: match key("restart") {

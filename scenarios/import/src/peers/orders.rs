@@ -49,6 +49,13 @@ impl Program {
         let words = command.first().into_iter().chain(rest).map(plain).filter(|word| word.len() > 1);
         Self { image: image(service), words: words.collect() }
     }
+
+    /// Whether both are of one product: they have the same image, or the same executable of the host.
+    fn is_shipped_with(&self, other: &Self) -> bool {
+        let executable = self.words.first().filter(|first| !INTERPRETERS.contains(&first.as_str()));
+        self.image == other.image
+            && (!self.image.is_empty() || executable.is_some() && executable == other.words.first())
+    }
 }
 
 fn image(service: &Service) -> String {
@@ -158,7 +165,7 @@ impl Project {
     /// Whether the team has a server beside the `sets`, or those are its application, which has a database or broker of its own.
     fn has_application(&self, sets: &[Vec<usize>]) -> bool {
         let members = sets.concat();
-        let images = Vec::from_iter(members.iter().map(|index| image(&self.services[*index])));
+        let programs = Vec::from_iter(members.iter().map(|index| Program::of(&self.services[*index])));
         let are_known = members.iter().all(|index| self.services[*index].known().is_some());
         let others = self.services.iter().enumerate().filter(|(index, _)| !members.contains(index));
         others.map(|(_, service)| service).any(|service| match product(service) {
@@ -169,8 +176,8 @@ impl Project {
             }
             None => {
                 let is_own = service.recipe.is_some() || select::has_stock_image(service);
-                let is_of_members = !service.image.is_empty() && images.contains(&image(service));
-                is_own && !service.ports.is_empty() && !is_of_members
+                let own = Program::of(service);
+                is_own && !service.ports.is_empty() && !programs.iter().any(|it| it.is_shipped_with(&own))
             }
         })
     }
@@ -234,6 +241,16 @@ mod tests {
             None
         );
         assert_eq!(alike("  a: { command: python3 /api.py }\n  b: { command: python3 /worker.py }"), None);
+    }
+
+    #[test]
+    fn another_mode_of_the_members_program_is_no_application() {
+        let members = "  node: { command: cat member, deploy: { replicas: 3 } }\n";
+        assert_eq!(
+            alike(&format!("{members}  arbiter: {{ command: cat arbiter, ports: [81] }}")).unwrap(),
+            ["node"]
+        );
+        assert_eq!(alike(&format!("{members}  front: {{ command: tac, ports: [81] }}")), None);
     }
 
     #[test]
