@@ -369,21 +369,41 @@ impl<'a, T: Transport> Explorer<'a, T> {
     /// Keeps a variant if it works. A write must work twice, the second time on new parents.
     async fn attempt(&mut self, variant: &Operation, may_settle: bool) -> Result<(), Failure> {
         let mut variant = variant.clone();
-        let parents = self.spare_parents(&variant).await?;
+        let (parents, calls) = (self.spare_parents(&variant).await?, self.transport.calls());
         let first = self.send_patiently(&mut variant, parents, may_settle).await?;
         if variant.is_write {
+            let is_bare = variant.parts.is_empty() && variant.parents.is_empty();
+            let may_switch = is_bare && calls.is_some() && calls == self.transport.calls();
             for (position, parent) in variant.parents.iter().enumerate() {
                 self.spares.remove(&(*parent, position));
             }
             self.check_session(&variant, &first).await?;
             let parents = self.new_parents(&variant.parents).await?;
-            let second = self.send_patiently(&mut variant, parents, true).await?;
+            let second = self.send_patiently(&mut variant, parents, true).await;
+            let said = |Thing { response, .. }: &Thing| {
+                (response.header("location").map(str::to_owned), response.body.clone())
+            };
+            // One that makes or counts something answers differently each time.
+            if may_switch && second.as_ref().ok().is_none_or(|second| said(second) == said(&first)) {
+                return Err(self.switch_back().await);
+            }
+            let second = second?;
             self.spares.insert((second.operation, 0), second);
         } else {
             variant.is_empty_list = crate::ids::is_empty(&variant, &first);
         }
         self.api.operations.push(variant);
         Ok(())
+    }
+
+    /// Takes back a write that can only have flipped a switch in memory. That may refuse all later requests.
+    async fn switch_back(&mut self) -> Failure {
+        self.transport.restart().await;
+        self.spares.clear();
+        self.log_in().await;
+        Failure::Final(
+            "it has no input and reaches no store, so it can only switch how the program behaves".into(),
+        )
     }
 
     /// Sends a variant, and again after the background work of its parents if it is refused.

@@ -38,6 +38,12 @@ pub trait Transport {
     async fn send(&self, request: &Request) -> Result<Response, String>;
     /// Waits until the application's background work is done.
     async fn settle(&self);
+    /// How often the application has called a store or an outside service so far, if all such calls can be seen.
+    fn calls(&self) -> Option<usize> {
+        None
+    }
+    /// Starts its programs again, so that they forget what they have in memory.
+    async fn restart(&self) {}
 }
 
 impl Request {

@@ -4,8 +4,9 @@
 
 use super::exchange::Label;
 use super::recording::Recorder;
+use super::step::{Kind, Step};
 use super::{Application, Failure};
-use crate::settings;
+use crate::{programs, service, settings};
 use decode::{HttpRequest, HttpResponse};
 use futures_util::future::{Either, select};
 use serde_json::Value;
@@ -57,6 +58,26 @@ impl Transport for Direct<'_> {
 
     async fn settle(&self) {
         self.0.until_quiet(self.0.poll + QUIET).await;
+    }
+
+    fn calls(&self) -> Option<usize> {
+        let wire = self.0.wire.borrow();
+        // A proxy's call only passes the request on.
+        let is_inside = |step: &&Step| {
+            matches!(step.kind, Kind::HttpRead | Kind::HttpWrite)
+                && step.host.is_none()
+                && !self.0.store_roles.contains(&step.to)
+        };
+        wire.undecoded.is_empty().then(|| wire.steps.iter().filter(|step| !is_inside(step)).count())
+    }
+
+    async fn restart(&self) {
+        let mut nodes = programs::nodes();
+        nodes.retain(|node| {
+            programs::kind(*node) == Some(service::Kind::Server) && programs::is_running(*node)
+        });
+        // If they don't start, the next requests show that.
+        drop(self.0.restart(&nodes).await);
     }
 }
 

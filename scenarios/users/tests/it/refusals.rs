@@ -1,7 +1,7 @@
 //! Operations that are refused at first.
 
 use crate::fake::{NOW, Plain, answer, block_on, body, described, index, inputs, make, parents};
-use hogwash_users::{Account, Explored, Inputs, Numbers, Request, Response};
+use hogwash_users::{Account, Explored, Inputs, Numbers, Request, Response, Transport};
 use serde_json::{Value, json};
 use std::cell::Cell;
 
@@ -151,4 +151,51 @@ fn exploring_ends_at_its_limit_and_names_the_rest() {
         "{note}"
     );
     assert!(note.ends_with("POST /things399"));
+}
+
+/// A server that refuses all requests once it is drained, until it restarts.
+#[derive(Default)]
+struct Drainable {
+    is_drained: Cell<bool>,
+    stored: Cell<usize>,
+    counted: Cell<usize>,
+}
+
+impl Transport for Drainable {
+    async fn send(&self, request: &Request) -> Result<Response, String> {
+        let count = |counter: &Cell<usize>| counter.replace(counter.get() + 1);
+        Ok(match &*request.target {
+            "/drain" => {
+                self.is_drained.set(true);
+                answer(202, &json!("ok"))
+            }
+            _ if self.is_drained.get() => answer(500, &json!("drained")),
+            "/increment" => answer(200, &json!(count(&self.counted))),
+            _ => {
+                count(&self.stored);
+                answer(200, &json!("ok"))
+            }
+        })
+    }
+
+    async fn settle(&self) {}
+
+    fn calls(&self) -> Option<usize> {
+        Some(self.stored.get())
+    }
+
+    async fn restart(&self) {
+        self.is_drained.set(false);
+    }
+}
+
+#[test]
+fn a_write_that_only_flips_a_switch_is_taken_back_and_left_out() {
+    let paths = json!({"/drain": {"post": {}}, "/increment": {"post": {}}, "/publish": {"post": {}}});
+    let api = described(&json!({"openapi": "3.0.0", "paths": paths}).to_string()).unwrap();
+    let explored = block_on(api.explore(&Drainable::default(), &Account::default(), NOW)).unwrap();
+    let kept = Vec::from_iter(explored.api.operations.iter().map(|one| one.name.as_str()));
+    assert_eq!(kept, ["POST /increment", "POST /publish"]);
+    let [note] = &explored.notes()[..] else { panic!("only one is left out") };
+    assert!(note.starts_with("clients don't send POST /drain: it has no input"), "{note}");
 }
