@@ -101,8 +101,8 @@ pub const SETTINGS: &[Setting] = &[
         "for `messages`: the roles of which a second copy may run, separated by commas",
     ),
     text(
-        "workload.managed",
-        "for `messages`: the services of a compose file that stand in for managed ones, separated by commas; faults cut them off, and never crash them",
+        crate::harness::MANAGED,
+        "for `messages`: the roles that stand in for managed services, separated by commas; faults cut them off, and never crash them",
     ),
     text(
         "workload.accept-messages",

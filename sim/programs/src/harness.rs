@@ -18,6 +18,8 @@ use std::time::Duration;
 
 /// The key of a role for the faults that spare it.
 pub(crate) const EXEMPT: &str = "exempt";
+/// The setting with the roles that stand in for a provider's services.
+pub(crate) const MANAGED: &str = "workload.managed";
 const TEMPLATE: &str = "workload.template";
 const FINISH_WITHIN: &str = "workload.finish-within";
 
@@ -101,10 +103,11 @@ pub(crate) fn check(
 /// The node of `process` starts, and will run `program`.
 pub(crate) fn prepare(program: &mut Program, Process { deployment, node, incarnation, .. }: &Process) {
     let exempt = deployment.program(&node.role, EXEMPT).unwrap_or_default();
-    EXEMPTIONS
-        .into_iter()
-        .filter(|kind| exempt.split_whitespace().any(|word| word == *kind))
-        .for_each(fault::exempt);
+    // A provider keeps its service up.
+    let is_managed = sim::stack::listed_roles(deployment.setting(MANAGED)).any(|role| role == node.role);
+    let words =
+        Vec::from_iter(exempt.split_whitespace().chain(["kill", "stop"].into_iter().filter(|_| is_managed)));
+    EXEMPTIONS.into_iter().filter(|kind| words.contains(kind)).for_each(fault::exempt);
     program.is_in_harness = is_used(deployment);
     if program.is_in_harness && *incarnation > 1 {
         composer::note_restart();
