@@ -191,6 +191,9 @@ pub struct Losses {
     pub failed: u64,
     /// The confirmed writes or messages that are gone.
     pub writes: u64,
+    /// Whether those only lack a part of their effects, such as a call, while no store has lost anything.
+    #[serde(default)]
+    pub are_half_done: bool,
     /// For how long the run went on after the event.
     pub watched_seconds: f64,
     /// The downtime in it: if a third of the requests fail for a minute, that is 20 seconds.

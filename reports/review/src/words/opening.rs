@@ -134,10 +134,7 @@ fn first(answer: &Answer, picture: &Picture, call: &str) -> String {
     let removed = |one: &MitigationAnswer| Some(-one.losses.value / one.losses_before.value()?);
     if let Some(one) = best(|one| -one.losses.value).filter(|one| removed(one) >= Some(0.5)) {
         let share = if removed(one) >= Some(0.99) { "the" } else { "most of the" };
-        return format!(
-            "{}, which prevents {share} losses of data that runs showed",
-            one.names.join(" and ")
-        );
+        return format!("{}, which prevents {share} losses of data that runs showed", software::briefly(one));
     }
     let prevents_loss = |row: &'_ Row| {
         let remedy = rows::helpful(row).filter(|one| one.then.losses.writes == 0)?;
@@ -146,7 +143,7 @@ fn first(answer: &Answer, picture: &Picture, call: &str) -> String {
     if let Some(change) = answer.rows.iter().find_map(prevents_loss) {
         return format!("{change}, which prevents the loss of data that a run showed");
     }
-    let tried = best(|one| -one.down_hours.value).map(|one| (one.names.join(" and "), -one.down_hours.value));
+    let tried = best(|one| -one.down_hours.value).map(|one| (software::briefly(one), -one.down_hours.value));
     let advised =
         answer.software.advice.iter().filter_map(|one| Some((one.name.clone(), one.hours.value()?)));
     let least = SAVED_LEAST * answer.down_hours.value().unwrap_or(0.0);
@@ -168,17 +165,23 @@ fn next_step(answer: &Answer, picture: &Picture, call: &str) -> String {
     if let Some(change) = all.iter().find_map(tried) {
         return change;
     }
+    let untried = |row: &&Row| {
+        let (change, cause) = (words::untried(row)?, row.cause.word());
+        let is_shown = row.standing == Standing::Measured || parts().next()?.name == cause;
+        is_shown
+            .then(|| format!("{change}; that wasn't tried, but is aimed at what the row of {cause} shows"))
+    };
+    if let Some(change) = all.iter().find_map(untried) {
+        return change;
+    }
     let Some(largest) = parts().next() else { return "nothing that the runs show".to_owned() };
     let (name, row) = (&largest.name, all.into_iter().find(|row| row.cause.word() == largest.name));
     let own = answer.events.iter().find(|event| event.name == *name).and_then(|event| event.replay.as_ref());
-    match (row.and_then(words::untried), row.and_then(|row| row.worst()?.run.as_ref()).or(own)) {
-        (Some(change), _) => {
-            format!("{change}; that wasn't tried, but is aimed at the largest cause: {name}")
-        }
+    match row.and_then(|row| row.worst()?.run.as_ref()).or(own) {
         _ if answer.has_file() && answer.mitigations.is_empty() => {
             format!("try a `[[mitigation]]` against the largest cause: {name}")
         }
-        (_, Some(run)) if !largest.is_guessed => {
+        Some(run) if !largest.is_guessed => {
             format!("see why the largest cause, {name}, costs so much: {call} replay {}", quoted(run))
         }
         _ => format!(

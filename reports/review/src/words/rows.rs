@@ -30,7 +30,10 @@ impl RowWords {
         let standing = if row.standing == Standing::Measured { "measured" } else { "assumed" };
         let remedy = match helpful(row) {
             Some(Remedy { change, then }) => format!("helps most: {change}; then {}", changed(worst, then)),
-            None if row.best_remedy().is_some() => "no change that was tried helps much".to_owned(),
+            None if row.best_remedy().is_some() => match words::untried(row) {
+                Some(change) => format!("not tried: {change}"),
+                None => "no change that was tried helps much".to_owned(),
+            },
             None => words::advice(row)
                 .filter(|_| worst.fallen() > 1 || worst.losses.failed > 0)
                 .unwrap_or_default(),

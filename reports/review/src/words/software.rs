@@ -1,7 +1,7 @@
 //! Formats lost data, causes in software, and what helps against them.
 
 use super::{TIME, input, table};
-use crate::answer::{Answer, ClaimAnswer, ClaimVerdict, Figure, Saving, SoftwareCause};
+use crate::answer::{Answer, ClaimAnswer, ClaimVerdict, Figure, MitigationAnswer, Saving, SoftwareCause};
 use crate::figures::{Unit, two_digits};
 use crate::file::{Measure, Unsimulated};
 use sim::text::harmless;
@@ -12,11 +12,11 @@ pub(crate) const CAUSE: [&str; 6] =
 
 /// The warning for a deployed system whose runs lost data.
 pub(crate) fn loss(answer: &Answer) -> Option<String> {
-    answer.loss.value().filter(|_| !answer.way.is_empty())?;
+    answer.loss.value().filter(|_| !answer.way.is_empty() || answer.software.grounds.is_cluster)?;
     let mut causes = answer.contributors.iter().filter(|one| one.measure == Measure::Loss);
     let (per_year, first) = (causes.clone().map(|one| one.per_year).sum::<f64>(), causes.next()?);
     let fix = answer.mitigations.first().filter(|one| one.losses.value < 0.0);
-    let fix = fix.map(|one| format!(". The first fix: {}", one.names.join(" and ")));
+    let fix = fix.map(|one| format!(". The first fix: {}", briefly(one)));
     let grounds = &answer.software.grounds;
     let restore = grounds.restore.map(|(hours, is_given)| {
         let whose = if is_given { "as you say" } else { "a guess, which `restore` replaces" };
@@ -27,6 +27,18 @@ pub(crate) fn loss(answer: &Answer) -> Option<String> {
     });
     let rest = String::from_iter([restore, unpatched, fix].into_iter().flatten());
     Some(format!("about {} times a year, most often when {}{rest}", two_digits(per_year), first.name))
+}
+
+/// The name of a mitigation. That of a long patch has only its first changes.
+pub(super) fn briefly(one: &MitigationAnswer) -> String {
+    const SHOWN: usize = 2;
+    let name = one.names.join(" and ");
+    match Vec::from_iter(name.split("; ")).split_at_checked(SHOWN) {
+        Some((first, rest @ [_, _, ..])) if one.patch.is_some() => {
+            format!("apply the patch on the page ({}; and {} more changes)", first.join("; "), rest.len())
+        }
+        _ => name,
+    }
 }
 
 /// Why a deployed system gets no tick although it meets `claim`, as the end of the verdict.

@@ -51,8 +51,14 @@ pub fn failed(Trial { losses, .. }: &Trial) -> Option<String> {
 pub fn lost(trial: &Trial) -> String {
     let losses = trial.losses;
     let noun = if losses.are_messages { "confirmed message" } else { "confirmed write" };
-    let gone =
-        format!("{} {} lost", counted(losses.writes, noun), if losses.writes == 1 { "was" } else { "were" });
+    let gone = match losses.are_half_done {
+        true => "some confirmed requests stayed half done".to_owned(),
+        false => format!(
+            "{} {} lost",
+            counted(losses.writes, noun),
+            if losses.writes == 1 { "was" } else { "were" }
+        ),
+    };
     match (losses.writes, failed(trial)) {
         (0, None) if losses.down_seconds >= 1.0 => format!("work waited for {:.0} s", losses.down_seconds),
         (0, None) => "nothing was lost".to_owned(),
@@ -162,6 +168,11 @@ pub fn advice(row: &Row) -> Option<String> {
 pub fn untried(row: &Row) -> Option<&'static str> {
     let worst = row.worst()?;
     match row.cause {
+        SharedCause::Power if worst.losses.are_half_done => {
+            return Some(
+                "confirm a request only once all its calls have succeeded, or store it and repeat them",
+            );
+        }
         SharedCause::Power if worst.losses.writes > 0 => {
             return Some("turn on the store's setting that syncs each write before it is confirmed");
         }

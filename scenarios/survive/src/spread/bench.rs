@@ -268,7 +268,9 @@ impl<'a> Bench<'a> {
                 replicas: other.replicas,
             });
         }
-        trial.losses.writes = ran.lost;
+        let half_done = damaged(&ran.seen, Damage::HalfDone);
+        (trial.losses.writes, trial.losses.are_half_done) =
+            (ran.lost + half_done, ran.lost == 0 && half_done > 0);
         Ok(Trial { event, age_ns: self.age_ns, seed: ran.seed, run: ran.run.clone(), ..trial })
     }
 
@@ -289,10 +291,15 @@ impl<'a> Bench<'a> {
     fn lost_writes(&self, seen: &Seen) -> u64 {
         let caches = Targets::of(self.plan()).caches;
         let of_stores = seen.data.iter().filter(|(store, _)| !caches.contains(&store.name));
-        let broken = seen.round.iter().flat_map(|round| &round.broken);
-        let of_requests =
-            broken.filter(|one| matches!(one.damage, Some((Damage::Lost | Damage::HalfDone, _))));
-        (of_stores.map(|(_, data)| data.lost).sum::<usize>()
-            + of_requests.map(|one| one.count).sum::<usize>()) as u64
+        of_stores.map(|(_, data)| data.lost as u64).sum::<u64>() + damaged(seen, Damage::Lost)
     }
+}
+
+/// The number of confirmed requests that have this `damage`.
+fn damaged(seen: &Seen, damage: Damage) -> u64 {
+    let broken = seen.round.iter().flat_map(|round| &round.broken);
+    broken
+        .filter(|one| one.damage.as_ref().is_some_and(|(own, _)| *own == damage))
+        .map(|one| one.count as u64)
+        .sum()
 }

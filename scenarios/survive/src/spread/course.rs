@@ -336,8 +336,12 @@ impl Course {
         };
         let marked =
             self.sightings.first().and_then(|first| sent_before(first.at_ns)).map(|(number, _)| number);
+        let last_done =
+            self.messages.iter().rfind(|(_, one)| one.at(&DONE).is_some()).map(|(number, _)| number);
         let is_lost = |(number, one): &(&u64, &Message)| {
-            let waits = one.at(&[Hop::Left]).is_some() && one.at(&[Hop::Acknowledged]).is_none();
+            // Nothing says that a message is gone while the consumers haven't got to it.
+            let is_ahead = Some(*number) > last_done;
+            let waits = is_ahead || one.at(&[Hop::Left]).is_some() && one.at(&[Hop::Acknowledged]).is_none();
             Some(*number) != marked
                 && one.lacks_effect
                 && one.at(&[Hop::Confirmed, Hop::SentUnconfirmed]).is_some()

@@ -114,16 +114,28 @@ fn on_first_feed(bench: &Bench<'_>, question: &Question) -> Option<Question> {
     fits.then(|| Question { harms, ..question.clone() })
 }
 
-/// The run of `question`. A system that starts again and doesn't serve may only have been too young.
+/// The most telling run of `question`.
 fn trial(bench: &Bench<'_>, question: &Question, plan: &Plan) -> Result<Trial> {
     let ran = bench.run(question, plan)?;
-    let young = measured(bench, question, &ran)?;
-    if young.back < Back::Partly || !ran.course.have_all_returned(ran.window) {
-        return Ok(young);
+    let first = measured(bench, question, &ran)?;
+    let later = |age_ns: u64| -> Result<Option<Trial>> {
+        let aged = bench.aged(age_ns);
+        let runs = aged.each(&[()], |()| measured(&aged, question, &aged.run(question, plan)?))?;
+        Ok(runs.into_iter().flatten().next())
+    };
+    // A system that starts again and doesn't serve may only have been too young.
+    if first.back >= Back::Partly && ran.course.have_all_returned(ran.window) {
+        return Ok(later(AGE * SECOND_NS)?.filter(|old| old.back < first.back).unwrap_or(first));
     }
-    let aged = bench.aged(AGE * SECOND_NS);
-    let old = aged.each(&[()], |()| measured(&aged, question, &aged.run(question, plan)?))?;
-    Ok(old.into_iter().flatten().find(|old| old.back < young.back).unwrap_or(young))
+    // Clients write just before the power fails, but a producer keeps its pace, and its store may sync once a second.
+    if bench.is_pipeline() && first.losses.writes == 0 && first.back < Back::Partly {
+        for third in [1, 2] {
+            if let Some(lossy) = later(third * SECOND_NS / 3)?.filter(|one| one.losses.writes > 0) {
+                return Ok(lossy);
+            }
+        }
+    }
+    Ok(first)
 }
 
 /// What `ran` has done to the largest set of replicas that it hits. Stores count first, since only they can lose data.

@@ -116,7 +116,7 @@ impl<'a> Pusher<'a> {
             if (usual.is_failing || usual.is_stalled) && signs.has_falls == usual.has_falls {
                 return void("it doesn't serve again after a restart, even with the right values");
             } else if usual.has_loss {
-                (signs.has_loss, trial.losses.writes) = (false, 0);
+                (signs.has_loss, trial.losses.writes, trial.losses.are_half_done) = (false, 0, false);
             }
         }
         if signs.is_stalled || signs.has_loss || signs.is_failing && !is_explained(&trial) {

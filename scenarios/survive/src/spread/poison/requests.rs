@@ -17,6 +17,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// The mark of the requests that hogwash adds to the load.
 const MARK: &str = "hogwash-deadly-mark";
+const WRITES_PER_KEY: &str = "workload.writes-per-key";
 /// The most writes, and the most reads, without a time limit.
 const OPERATIONS_MOST: usize = 3;
 /// The seconds in which a value must be sent, and those in which it may travel.
@@ -64,7 +65,10 @@ pub(super) fn find(bench: &Bench<'_>) -> Result<Found> {
                 || workload.adapter(setting(plan, Workload::ADAPTER_KEY)) == Some(&node(value.sender).role)
         }
     };
-    let request = |value: &Value, words: String| of_value(plan, value, start_ns, words);
+    let request = |value: &Value, words: String| Request {
+        settings: new_keys(bench),
+        ..of_value(plan, value, start_ns, words)
+    };
     let noun =
         if matches!(workload.work, Work::Flows | Work::Messages) { "one message" } else { "one write" };
     let (mut writes, mut kinds) = (Vec::from_iter(values.iter().filter(is_work)), BTreeSet::new());
@@ -116,6 +120,17 @@ pub(super) fn find(bench: &Bench<'_>) -> Result<Found> {
         untried,
         behind_tls: search.behind_tls.iter().map(|index| node(*index).name.clone()).collect(),
     })
+}
+
+/// What gives each write of a built-in client a new key. A store may pass an update on as its difference from the old value.
+fn new_keys(bench: &Bench<'_>) -> Vec<(String, Setting)> {
+    let mut settings = bench.plan().settings.clone();
+    let is_open = settings.insert(WRITES_PER_KEY.to_owned(), "1".to_owned()).is_none();
+    // A broker's clients have no keys.
+    let fits = is_open
+        && Workload::of(&settings).has_own_data()
+        && bench.system.stack.check_settings(&settings).is_ok();
+    Vec::from_iter(fits.then(|| (WRITES_PER_KEY.to_owned(), Setting::Text("1".to_owned()))))
 }
 
 /// The request of the load that has `value`. Questions begin at `start_ns`.
@@ -175,7 +190,7 @@ fn added(bench: &Bench<'_>, method: &str, path: &str) -> Request {
 /// What a run without faults sends from the start of a question on, the producers of its flows, and that start.
 fn listen(bench: &Bench<'_>) -> Result<(Search, BTreeSet<String>, u64)> {
     let question = Question::new(Kind::Poison, &[], String::new()).lasting(SENT_WITHIN + TRAVELS);
-    let (plan, slot) = bench.planned(&question, bench.plan());
+    let (plan, slot) = bench.planned(&Question { settings: new_keys(bench), ..question }, bench.plan());
     let start_ns = slot.window.from_ns;
     let search = Search::new(start_ns..start_ns + SENT_WITHIN * SECOND_NS, Mask::of(&plan.secrets));
     let (search, course) = (Arc::new(Mutex::new(search)), Arc::new(Mutex::new(Course::new(&plan))));
