@@ -33,10 +33,14 @@ NODES: dict[str, dict[str, Any]] = {node["name"]: node for node in SCRIPT["nodes
 CLIENT = "10.0.255.254"
 # Real servers may be slower than simulated ones, so the steps wait for them. These times are in seconds.
 START, ELECTION, ANSWER = 60, 8, 10
+# The writes of this time before the first cut show who leads.
+CALM = 5
 # The rest of an answer follows within this time.
 REST = 0.05
 # The final reads may be repeated for minutes. After this time they come ten times as fast.
 WAIT_MOST = 45
+# The most starts until the same server leads as in the simulation, and the exit code of one in which another does.
+TRIES, OTHER_LEADER = 8, 3
 # Each value that the clients write names its request.
 VALUE = re.compile(rb"000[01][0-9a-f]{8}0{11}[0-9a-f]{9}")
 LIBC = ctypes.CDLL(None, use_errno=True)
@@ -221,10 +225,24 @@ def values(data: bytes) -> list[str]:
     return list(dict.fromkeys(f"{int(it[:12], 16) - 1}.{int(it[12:], 16) - 1}" for it in VALUE.findall(decoded)))
 
 
-def make_steps(servers: dict[str, Server], connections: dict[int, Connection]) -> None:
+def last_attempts() -> list[dict[str, Any]]:
+    """The steps with which the simulation got its writes confirmed."""
+    steps = {request: step for step in SCRIPT["steps"] for request in values_in(step, "bytes")}
+    confirmed = [step for request, step in steps.items() if SCRIPT["writes"].get(request, {}).get("is_confirmed")]
+    return sorted((step for step in confirmed if step["answer"]), key=lambda step: step["at"])
+
+
+def make_steps(servers: dict[str, Server], connections: dict[int, Connection], may_retry: bool) -> None:
     last, hurry = 0.0, float("inf")
+    cut_at = next((step["at"] for step in SCRIPT["steps"] if step["do"] == "cut"), 0)
+    calm = [step for step in last_attempts() if may_retry and cut_at - CALM < step["at"] < cut_at]
     for index, step in enumerate(SCRIPT["steps"]):
         time.sleep((step["at"] - last) / (10 if last > hurry else 1))
+        answered = [one for one in calm if last < cut_at and "heard" in one]
+        refused = [one for one in answered if form(one["heard"]) != form(one["answer"])]
+        if len(refused) >= 3:
+            print(f"{refused[0]['node']} refuses writes that it took in the simulation: starting again.", flush=True)
+            sys.exit(OTHER_LEADER)
         last, server = step["at"], servers.get(step.get("node", ""))
         if step["do"] == "send":
             if step["connection"] not in connections:
@@ -285,8 +303,7 @@ def write_times(sends: list[dict[str, Any]]) -> dict[str, tuple[float, float, fl
     for step in sends:
         for request in values_in(step, "bytes"):
             attempts.get(request, []).append(step)
-    lasts = [steps[-1] for request, steps in attempts.items() if steps and SCRIPT["writes"][request]["is_confirmed"]]
-    forms = {form(step["answer"]) for step in lasts if step["answer"]}
+    forms = {form(step["answer"]) for step in last_attempts()}
     times = {}
     for request, steps in attempts.items():
         made = [step for step in steps if "sent" in step and len(values_in(step, "bytes")) == 1]
@@ -310,6 +327,10 @@ def harms() -> list[str]:
     for step, got in reads:
         for word in set(re.findall(r"[A-Za-z0-9-]+", step["bytes"])):
             by_word[word].append((step, got))
+    # The commonest answer to the reads that found nothing in the simulation says that a key is absent.
+    misses = ([one for one, _ in by_word[key] if start <= one["at"] <= end] for key, start, end in SCRIPT["misses"])
+    absent = collections.Counter(form(ones[-1]["answer"].rstrip()) for ones in misses if ones and ones[-1]["answer"])
+    nothing = [kind for kind, _ in absent.most_common(1)]
     for request, (sent, confirmed, _) in times.items():
         if confirmed == math.inf:
             continue
@@ -323,10 +344,12 @@ def harms() -> list[str]:
         is_gone = left <= older if left else not writes[request]["may_vanish"]
         if last and is_answered and request not in kept and is_gone:
             found.append(f"write {request} of {key} was confirmed, and in the end no server has it")
-        stale = [step for step, got in later if step["at"] < settled and got and set(got) <= older]
-        if stale and SCRIPT["signs"]["harm"] == "stale":
-            node = stale[0]["node"]
-            found.append(f"write {request} of {key} was confirmed, and {node} then answers with an older value")
+        for step, got in later if SCRIPT["signs"]["harm"] == "stale" else []:
+            is_absent = not writes[request]["may_vanish"] and form(step.get("heard", "").rstrip()) in nothing
+            if step["at"] < settled and (set(got) <= older if got else is_absent):
+                what = "an older value" if got else "no value"
+                found.append(f"write {request} of {key} was confirmed, and {step['node']} then answers with {what}")
+                break
     for key in sorted({write["key"] for write in writes.values()}):
         ends = {step["node"]: (step, got) for step, got in by_word[key] if step["at"] > settled and step["answer"]}
         real = {node: got[0] for node, (_, got) in ends.items() if got}
@@ -375,7 +398,7 @@ def start_all(servers: list[Server]) -> None:
         down = [server for server in down if server.has_ended]
 
 
-def reproduce() -> int:
+def reproduce(may_retry: bool) -> int:
     shutil.rmtree(RUN, ignore_errors=True)
     RUN.mkdir()
     ip("link add name switch type bridge")
@@ -385,7 +408,7 @@ def reproduce() -> int:
     connections: dict[int, Connection] = {}
     try:
         start_all([server for server in servers.values() if NODES[server.name]["is_up"]])
-        make_steps(servers, connections)
+        make_steps(servers, connections, may_retry)
         for connection in connections.values():
             connection.steps.put(None)
         end = time.monotonic() + 3 * ANSWER
@@ -413,13 +436,14 @@ def main() -> int:
     os.environ["PATH"] = f"{os.environ.get('PATH', os.defpath)}:/usr/sbin:/sbin"
     if sys.argv[1:2] == ["--become"]:
         become(sys.argv[2])
-    if sys.argv[1:] == ["--inside"]:
-        return reproduce()
+    if sys.argv[1:2] == ["--inside"]:
+        return reproduce(may_retry=int(sys.argv[2]) < TRIES)
     private = ["unshare", "--map-root-user", "--net", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"]
     subprocess.run([*private, "true"], check=True)
     # The shell collects the daemons that end.
-    inside = [sys.executable, str(HERE / "reproduce.py"), "--inside"]
-    os.execvp(private[0], [*private, "sh", "-c", '"$@"; exit', "sh", *inside])
+    inside = [*private, "sh", "-c", '"$@"; exit', "sh", sys.executable, str(HERE / "reproduce.py"), "--inside"]
+    codes = (subprocess.call([*inside, str(number)], preexec_fn=die_with_parent) for number in range(1, TRIES + 1))
+    return next(code for code in codes if code != OTHER_LEADER)
 
 
 if __name__ == "__main__":

@@ -11,10 +11,14 @@ use scenarios::describe;
 use scenarios::store::Broken;
 use scenarios::twin::Comparison;
 use serde::Serialize;
+use sim::description::{Kind, System};
 use sim::fault::{Cause, Group, Inject, Leaders};
 use sim::history::{Down, Event, Fact, NodeIndex};
 use sim::plan::NodePlan;
 use std::collections::BTreeMap;
+
+/// The script's time before a partition.
+const CALM_NS: u64 = 3_000_000_000;
 
 #[derive(Serialize)]
 pub(super) struct Script {
@@ -22,6 +26,7 @@ pub(super) struct Script {
     pub(super) signs: Signs,
     /// By request, the writes from which the script tells a [`Harm`].
     writes: BTreeMap<String, Write>,
+    misses: Vec<(String, f64, f64)>,
     /// The faults that real processes can't be given, in words.
     pub(super) left_out: Vec<String>,
     /// The earlier faults that may have made the failure, in words. Real processes only get the files that those have left.
@@ -146,9 +151,12 @@ fn faults(run: &PastRun) -> Vec<Begun<'_>> {
     all.into_values().collect()
 }
 
-/// When the first of the `blamed` faults begins. Real processes must live through all of them.
+/// When the first of the `blamed` faults begins. Real processes must live through all of them, and a partition needs some
+/// requests before it, whose answers show who leads.
 pub(super) fn first_ns(run: &PastRun, blamed: &[usize]) -> Option<u64> {
-    faults(run).iter().filter(|one| blamed.contains(&one.index)).map(|one| one.start_ns).min()
+    let start_ns =
+        |one: &Begun<'_>| one.start_ns.saturating_sub(if one.sides.is_some() { CALM_NS } else { 0 });
+    faults(run).iter().filter(|one| blamed.contains(&one.index)).map(start_ns).min()
 }
 
 /// The moment after the last kill that has waited for a system call. No script hits that call, so it needs the files that the kill left.
@@ -160,7 +168,7 @@ pub(super) fn after_aimed_kill_ns(run: &PastRun) -> Option<u64> {
     faults(run).iter().filter(|one| is_aimed(one.fault)).map(|one| one.start_ns + 1).max()
 }
 
-/// When the script takes over: just before `wanted_ns`, but not before the servers are ready, or before the last power loss.
+/// When the script takes over: just before `wanted_ns`, but not before the servers are ready and the jobs are done, or before the last power loss.
 pub(super) fn start_ns(run: &PastRun, wanted_ns: Option<u64>) -> u64 {
     let is_load = |event: &Event| {
         matches!(
@@ -169,8 +177,22 @@ pub(super) fn start_ns(run: &PastRun, wanted_ns: Option<u64>) -> u64 {
         )
     };
     let first_ns = run.events().find(is_load).map_or(0, |event| event.at_ns);
+    let system = System::of(&run.plan);
+    let is_job_done = |event: &Event| {
+        let node = run.plan.nodes.get(event.node.0 as usize);
+        let role = node.and_then(|node| system.role(&node.role));
+        matches!(event.fact, Fact::Complete { .. }) && role.is_some_and(|role| role.kind.value == Kind::Job)
+    };
+    let calm =
+        run.events().take_while(|event| !matches!(event.fact, Fact::FaultStart { .. } | Fact::Healed {}));
+    // The script starts a nanosecond before this time.
+    let first_ns = calm.filter(is_job_done).map(|event| event.at_ns + 2).fold(first_ns, u64::max);
     let losses = faults(run).into_iter().filter(|one| changes_files(&one.fault.inject));
     losses.map(|one| one.start_ns).fold(first_ns.max(wanted_ns.unwrap_or(0)).saturating_sub(1), u64::max)
+}
+
+pub(super) fn seconds(time_ns: u64) -> f64 {
+    std::time::Duration::from_micros(time_ns / 1000).as_secs_f64()
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -235,7 +257,8 @@ impl Script {
         };
         let nodes = servers.iter().map(|server| Node::of(run, server, talks)).collect();
         let (left_out, simulated, steps) = Default::default();
-        let mut script = Self { nodes, signs, writes, left_out, simulated, from_ns, steps };
+        let misses = harm.map(|_| writes::misses(run, from_ns)).unwrap_or_default();
+        let mut script = Self { nodes, signs, writes, misses, left_out, simulated, from_ns, steps };
         script.add_faults(run);
         script.add_processes(run);
         script.add_requests(run, talks);
@@ -245,8 +268,7 @@ impl Script {
     }
 
     fn add(&mut self, at_ns: u64, action: Action) {
-        let at = std::time::Duration::from_micros(at_ns.saturating_sub(self.from_ns) / 1000).as_secs_f64();
-        self.steps.push(Step { at, action });
+        self.steps.push(Step { at: seconds(at_ns.saturating_sub(self.from_ns)), action });
     }
 
     fn has(&self, name: &str) -> bool {

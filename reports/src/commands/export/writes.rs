@@ -56,3 +56,19 @@ pub(super) fn all(run: &PastRun, from_ns: u64) -> BTreeMap<String, Write> {
     };
     all.into_iter().map(named).collect()
 }
+
+/// The reads of `run` since `from_ns` that found nothing: their key, and their start and end in the script's seconds.
+pub(super) fn misses(run: &PastRun, from_ns: u64) -> Vec<(String, f64, f64)> {
+    let (mut open, mut all) = (BTreeMap::new(), Vec::new());
+    for event in run.events().filter(|event| event.at_ns > from_ns) {
+        let at = super::script::seconds(event.at_ns - from_ns);
+        match event.fact {
+            Fact::Read { id, key, .. } => _ = open.insert(id, (key, at)),
+            Fact::Found { id, values } if values.is_empty() => {
+                all.extend(open.remove(&id).map(|(key, start)| (key, start, at)));
+            }
+            _ => {}
+        }
+    }
+    all
+}
