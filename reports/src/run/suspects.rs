@@ -13,7 +13,12 @@ const NAMED_MOST: usize = 2;
 pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     let mut found = Analysis::new("possible-cause", Topic::Cause, "Possible cause");
     let has_lead = |all: &[fn(&Subject<'_>) -> Analysis]| all.iter().any(|one| one(run).lead.is_some());
-    let Some(broken) = run.broken.first().filter(|_| !run.happened.has_own_faults) else { return found };
+    // These lines follow the story, so they must not name a fault that came after its damage.
+    let told =
+        run.story().and_then(|story| run.broken.iter().find(|one| one.fingerprint == story.fingerprint));
+    let Some(broken) = told.or(run.broken.first()).filter(|_| !run.happened.has_own_faults) else {
+        return found;
+    };
     if run.is_explained() || likely::first(run).is_some() || has_lead(&[flake::analysis, twin::analysis]) {
         return found;
     }

@@ -27,11 +27,16 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     found
 }
 
-/// If a server takes over in the `story`, puts first what that executes and logs as it does.
+/// If a server takes over in the `story`, puts first what that executes and logs as it does. What runs unasked is then
+/// housekeeping, unless it is a part of that, or runs on the server that did the harm.
 pub(crate) fn follow(comparison: &mut Comparison, story: &Story, plan: &Plan) {
     let Some((node, times_ns)) = story.takeover() else { return };
     let heir = plan.nodes.get(node.0 as usize).map(|node| &node.name);
     let is_elsewhere = |node: &String, at_ns: &u64| Some(node) != heir || !times_ns.contains(at_ns);
+    let culprit = story.culprit().and_then(|node| plan.nodes.get(node.0 as usize)).map(|node| &node.name);
+    comparison.functions.retain(|one| {
+        !one.runs_unasked || !is_elsewhere(&one.node, &one.at_ns) || Some(&one.node) == culprit
+    });
     comparison.functions.sort_by_key(|one| is_elsewhere(&one.node, &one.at_ns));
     comparison.logged.sort_by_key(|one| is_elsewhere(&one.node, &one.at_ns));
 }

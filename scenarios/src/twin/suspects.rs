@@ -47,6 +47,9 @@ pub struct Function {
     /// Whether it is in the stack trace of a crash.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_crashed: bool,
+    /// Whether other parts of it run before the first request and fault, as those of timers and allocators do.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub runs_unasked: bool,
 }
 
 /// A kind of log line.
@@ -148,6 +151,8 @@ fn ranked(
         routine.contains(&line_of(hit))
             || !hit.frame.function.is_empty() && timed.contains(&hit.frame.function)
     };
+    let is_step = |fact: &Fact| matches!(fact, Fact::Submit { .. } | Fact::FaultStart { .. });
+    let asked_ns = failing.events.iter().find(|event| is_step(&event.fact)).map_or(0, |event| event.at_ns);
     let (mut seen, mut by_function) = (BTreeSet::new(), BTreeMap::<_, Vec<_>>::new());
     for (order, hit) in failing.trace.hits.iter().filter(|hit| seen.insert(line_of(hit))).enumerate() {
         let lacking = if is_wanted(hit) && !is_routine(hit) { lacking(hit) } else { 0 };
@@ -167,6 +172,7 @@ fn ranked(
             at_ns: *at_ns,
             node: name(plan, *node),
             lacking: most,
+            runs_unasked: !frame.function.is_empty() && lines.iter().any(|(.., hit)| hit.at_ns < asked_ns),
             ..Function::default()
         };
         Some((rank, function))

@@ -324,3 +324,41 @@ fn an_outage_is_blamed_on_the_fault_with_which_it_begins() {
     ];
     assert_eq!(told(recovers::LAW, &[crash("db-3"), cut("db-1"), crash("db-2")], &history), sentences);
 }
+
+#[test]
+fn a_long_cut_is_blamed_for_a_loss_if_it_has_left_an_overwrite_without_an_answer() {
+    let mut history =
+        vec![write(2, 1, "db-1"), fault(0, [10, 20], "0,1,2"), read(22, 3, "db-1", ""), held("")];
+    assert!(story(store::LAW, &[cut("db-3")], &history).unwrap().0.faults().is_empty());
+    history.push("15s client-1 write id=0.2 key=k value=a2 over=0\n".to_owned());
+    let steps = [
+        "At 10s, db-3 is cut off from db-1 and db-2.",
+        "At 15s, a server gets write 0.2 of `k`, and doesn't confirm it.",
+        "At 22.001s, db-1 answers read 0.3 of `k` with no value.",
+    ];
+    assert_eq!(told(store::LAW, &[cut("db-3")], &history)[1..4], steps);
+}
+
+#[test]
+fn what_runs_unasked_is_no_suspect_unless_it_has_a_part_in_the_story() {
+    let leaders = "1s db-2 lead group=0 ballot=1\n12s db-3 lead group=0 ballot=2\n".to_owned();
+    let history =
+        [leaders, write(2, 1, "db-2"), fault(0, [10, 20], "0,1,2"), write(11, 2, "db-2"), held("a1")];
+    let (story, plan) = story(store::LAW, &[cut("leader of db")], &history).unwrap();
+    let function = |(name, node, second, runs_unasked): (&str, &str, u64, bool)| {
+        let function = json!({"name": name, "file": "", "places": [], "at-ns": second * 1_000_000_000, "node": node,
+            "lacking": 1, "runs-unasked": runs_unasked});
+        serde_json::from_value(function).unwrap()
+    };
+    let all = [
+        ("rehash", "db-1", 12, true),
+        ("vote", "db-1", 12, false),
+        ("promote", "db-3", 12, true),
+        ("cron", "db-3", 15, true),
+        ("truncate", "db-2", 21, true),
+    ];
+    let mut comparison = scenarios::twin::Comparison::default();
+    comparison.functions = all.map(function).into();
+    crate::run::twin::follow(&mut comparison, &story, &plan);
+    assert!(comparison.functions.iter().map(|one| &one.name).eq(["promote", "vote", "truncate"]));
+}

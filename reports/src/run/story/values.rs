@@ -78,7 +78,11 @@ fn missed(record: &Record, miss: &Miss) -> Option<Told> {
     let seen_ns = sightings.map(|one| one.sent_ns).fold(miss.write.acknowledged_ns, u64::max);
     let mut steps =
         Gap { first: write, other, missed_ns, window: [seen_ns, missed_ns], is_lost }.causes(record);
-    let result = miss.write.older.map_or(Found::Nothing, Found::Older);
+    if steps.is_empty() && is_lost {
+        steps = interrupted(record, write, [seen_ns, missed_ns]).unwrap_or_default();
+    }
+    let is_empty = read.is_some_and(|read| record.found(read) == Found::Nothing);
+    let result = miss.write.older.filter(|_| !is_empty).map_or(Found::Nothing, Found::Older);
     steps.push(Step::answer(write, Found::Done, record));
     steps.extend(read.map(|read| Step::answer(read, result, record)));
     if is_lost {
@@ -87,6 +91,17 @@ fn missed(record: &Record, miss: &Miss) -> Option<Told> {
         steps.push(end(record, &steps, write.server, missed_ns, loss));
     }
     (is_lost || read.is_some()).then_some((if is_lost { Harm::Lost } else { Harm::Stale }, steps))
+}
+
+/// The first attempt to replace `lost` in the time in which that vanished, if it got no answer during a single fault.
+fn interrupted(record: &Record, lost: &Operation, [from_ns, to_ns]: [u64; 2]) -> Option<Vec<Step>> {
+    let is_open = |one: &&Operation| one.key == lost.key && one.is_write() && one.ended_ns.is_none();
+    let attempt =
+        record.operations.iter().filter(is_open).find(|one| (from_ns..to_ns).contains(&one.sent_ns))?;
+    let faults = Vec::from_iter(record.faults.iter().filter(|hit| hit.overlaps(from_ns, to_ns)));
+    let [fault] = faults[..] else { return None };
+    let steps = vec![causes::fault(fault), Step::answer(attempt, Found::Done, record)];
+    fault.overlaps(attempt.sent_ns, attempt.sent_ns).then_some(steps)
 }
 
 /// The last step of a loss. If the fault that hit `server` has ended after all other `steps`, it tells of that too.
