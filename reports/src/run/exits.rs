@@ -27,7 +27,12 @@ pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     }
     let shown = || run.broken.iter().take(VIOLATIONS_MOST).filter(|one| one.invariant == processes::LAW.name);
     let is_told = |exit: &Exit| shown().any(|one| one.at_ns == exit.at_ns);
-    if matches!(unordered[..], [only] if is_told(only)) {
+    // Members that needed several starts to join have no part in what later becomes of a value.
+    let first_ns = run.happened.struck().map(|fault| fault.from_ns).min().unwrap_or(0);
+    let are_early = !unordered.is_empty() && unordered.iter().all(|exit| exit.at_ns < first_ns);
+    let are_aside =
+        are_early && run.broken.iter().all(super::story::is_about_values) && run.story().is_some();
+    if are_aside || matches!(unordered[..], [only] if is_told(only)) {
         return found;
     }
     for (index, (who, first)) in by_reason(run.plan, run.happened).into_iter().enumerate() {

@@ -235,6 +235,21 @@ impl Story {
         self.steps.iter().filter_map(blamed).collect()
     }
 
+    /// Whether a server gives a stale answer, and no fault has kept the newer value from it.
+    pub(crate) fn is_only_lag(&self) -> bool {
+        self.harm == Harm::Stale && self.steps.iter().all(|step| matches!(step.what, What::Answers { .. }))
+    }
+
+    /// Whether the server of its last step has said by then that it follows.
+    pub(crate) fn ends_on_follower(&self, record: &Record) -> bool {
+        let Some(last) = self.steps.last() else { return false };
+        let own = record
+            .standings
+            .iter()
+            .rfind(|(at_ns, node, _)| *at_ns <= last.at_ns && Some(*node) == last.node);
+        own.is_some_and(|(.., leads)| !leads)
+    }
+
     /// Whether it names a fault, a push or poison.
     pub(crate) fn has_cause(&self) -> bool {
         let is_cause = |what: &What| matches!(what, What::Fault(_) | What::Push { .. } | What::Poison { .. });

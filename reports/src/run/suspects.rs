@@ -13,18 +13,18 @@ const NAMED_MOST: usize = 2;
 pub(super) fn analysis(run: &Subject<'_>) -> Analysis {
     let mut found = Analysis::new("possible-cause", Topic::Cause, "Possible cause");
     let has_lead = |all: &[fn(&Subject<'_>) -> Analysis]| all.iter().any(|one| one(run).lead.is_some());
-    // These lines follow the story, so they must not name a fault that came after its damage.
-    let told =
-        run.story().and_then(|story| run.broken.iter().find(|one| one.fingerprint == story.fingerprint));
-    let Some(broken) = told.or(run.broken.first()).filter(|_| !run.happened.has_own_faults) else {
-        return found;
-    };
+    let Some(broken) = run.broken.first().filter(|_| !run.happened.has_own_faults) else { return found };
     if run.is_explained() || likely::first(run).is_some() || has_lead(&[flake::analysis, twin::analysis]) {
         return found;
     }
+    let lag = run.story().filter(|story| story.is_only_lag() && run.plan.is_programs());
     let all = suspects(run, broken);
-    if all.is_empty() {
-        let text = "no fault, since none took effect before the violation";
+    if all.is_empty() || lag.is_some() {
+        let text = match lag.zip(run.record()).map(|(story, record)| story.ends_on_follower(record)) {
+            Some(true) => "a follower answers from its own data, and the events tie no fault to its lag",
+            Some(false) if !all.is_empty() => "the events tie no fault to the stale answer",
+            _ => "no fault, since none took effect before the violation",
+        };
         found.line("cause", text);
         return Analysis { title: "Cause".to_owned(), lead: Some(text.to_owned()), ..found };
     }

@@ -227,7 +227,7 @@ class Handler(socketserver.StreamRequestHandler):
         while (line := self.rfile.readline()).startswith(b"*"):
             command, *words = [self.rfile.readline().strip() for _ in range(2 * int(line[1:]))][1::2]
             if command not in (b"GET", b"SET", b"DEL"):
-                answer = b"-unknown command"
+                answer = b"+PONG" if command == b"PING" else b"-unknown command"
             elif name != "north":
                 answer = b"-MOVED 0 north:6379"
             elif command == b"GET":

@@ -46,6 +46,8 @@ pub(crate) struct Operation {
     pub(crate) key: String,
     pub(crate) sent_ns: u64,
     pub(crate) attempts: usize,
+    /// The server that got its first attempt, if the history names that.
+    pub(super) asked: Option<NodeIndex>,
     /// When it succeeded, and the server that answered, if the history names that.
     pub(crate) ended_ns: Option<u64>,
     pub(crate) server: Option<NodeIndex>,
@@ -385,7 +387,8 @@ impl Reader<'_> {
         let Record { operations, by_id, asked_ns, .. } = &mut self.record;
         stays_with(id).inspect(|server| _ = asked_ns.entry(*server).or_insert(event.at_ns));
         let (key, sent_ns) = (key.to_owned(), event.at_ns);
-        let new = Operation { id, kind, key, sent_ns, attempts: 1, ended_ns: None, server: None };
+        let new =
+            Operation { id, kind, key, sent_ns, attempts: 1, asked: server, ended_ns: None, server: None };
         match by_id.get(&id).map(|index| &mut operations[*index]) {
             Some(known) if matches!(known.kind, Kind::Other(_)) => *known = new,
             // Only the last attempt of a read has an answer.

@@ -330,10 +330,10 @@ fn a_long_cut_is_blamed_for_a_loss_if_it_has_left_an_overwrite_without_an_answer
     let mut history =
         vec![write(2, 1, "db-1"), fault(0, [10, 20], "0,1,2"), read(22, 3, "db-1", ""), held("")];
     assert!(story(store::LAW, &[cut("db-3")], &history).unwrap().0.faults().is_empty());
-    history.push("15s client-1 write id=0.2 key=k value=a2 over=0\n".to_owned());
+    history.push(write(15, 2, "db-2").replace("15.001s client-1 written id=0.2\n", ""));
     let steps = [
         "At 10s, db-3 is cut off from db-1 and db-2.",
-        "At 15s, a server gets write 0.2 of `k`, and doesn't confirm it.",
+        "At 15s, db-2 gets write 0.2 of `k`, and doesn't confirm it.",
         "At 22.001s, db-1 answers read 0.3 of `k` with no value.",
     ];
     assert_eq!(told(store::LAW, &[cut("db-3")], &history)[1..4], steps);

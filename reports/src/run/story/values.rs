@@ -100,7 +100,10 @@ fn interrupted(record: &Record, lost: &Operation, [from_ns, to_ns]: [u64; 2]) ->
         record.operations.iter().filter(is_open).find(|one| (from_ns..to_ns).contains(&one.sent_ns))?;
     let faults = Vec::from_iter(record.faults.iter().filter(|hit| hit.overlaps(from_ns, to_ns)));
     let [fault] = faults[..] else { return None };
-    let steps = vec![causes::fault(fault), Step::answer(attempt, Found::Done, record)];
+    let steps = vec![
+        causes::fault(fault),
+        Step { node: attempt.asked, ..Step::answer(attempt, Found::Done, record) },
+    ];
     fault.overlaps(attempt.sent_ns, attempt.sent_ns).then_some(steps)
 }
 
