@@ -135,7 +135,7 @@ fn a_container_that_restarts_in_its_pod_writes_its_configuration_anew() {
 }
 
 #[test]
-#[ignore = "slow: it waits for a limit of CPU time"]
+#[ignore = "slow: it lets a program retry without a pause"]
 fn a_value_that_keeps_a_program_busy_is_not_judged() {
     needs_programs!();
     let edit = r#"sed -i 's|, "./limits.conf[^"]*"||' compose.yaml

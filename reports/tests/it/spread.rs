@@ -32,10 +32,21 @@ fn behind_haproxy(lines: &str) -> Option<Folder> {
     behind("haproxy", "/usr/local/etc/haproxy/haproxy.cfg", &format!("{HAPROXY}{lines}"))
 }
 
+/// The example of a pipeline without its bug, and with `old` replaced by `new` in its compose file.
+fn pipeline(old: &str, new: &str) -> Option<Folder> {
+    let read = |name: &str| read(&format!("../scenarios/survive/systems/pipeline/{name}"));
+    let compose = read("compose.yaml").replace("${BUG:-pending}", "none").replace(old, new);
+    (!is_missing("redis")).then(|| Folder::with(&[("compose.yaml", &compose), ("app.py", &read("app.py"))]))
+}
+
+/// The first row that `command` prints.
+fn row(folder: &Folder, command: &str, code: i32) -> Value {
+    folder.json(command, code).iter().find(|line| line["type"] == "shared-causes").unwrap()["rows"][0].clone()
+}
+
 /// The row of poison. A limit of one replica ends the command before its other strategies.
 fn poison(folder: &Folder, path: &str, code: i32) -> Value {
-    let lines = folder.json(&format!("test {path} --faults poison --set workload.spread-limit=1"), code);
-    lines.iter().find(|line| line["type"] == "shared-causes").unwrap()["rows"][0].clone()
+    row(folder, &format!("test {path} --faults poison --set workload.spread-limit=1"), code)
 }
 
 /// The number of replicas that the request with this `method` takes.
@@ -96,14 +107,10 @@ fn haproxy_spreads_a_request_only_if_it_is_told_to_retry() {
 #[ignore = "slow: it runs a pipeline"]
 fn a_redelivered_message_takes_its_consumer_again_and_again() {
     needs_programs!();
-    if is_missing("redis") {
+    let Some(folder) = pipeline("app.py consumer", "app.py consumer, deploy: { replicas: 2 }") else {
         return;
-    }
-    let read = |name: &str| read(&format!("../scenarios/survive/systems/pipeline/{name}"));
-    let compose = read("compose.yaml")
-        .replace("${BUG:-pending}", "none")
-        .replace("app.py consumer", "app.py consumer, deploy: { replicas: 2 }");
-    let row = poison(&Folder::with(&[("compose.yaml", &compose), ("app.py", &read("app.py"))]), ".", 1);
+    };
+    let row = poison(&folder, ".", 1);
     let trials = row["trials"].as_array().unwrap();
     let own = trials.iter().find(|trial| trial["roles"] == json!(["consumer"])).unwrap();
     // Only a consumer that starts asks for pending entries, so the other one goes on.
@@ -158,6 +165,40 @@ fn a_power_loss_takes_unsynced_writes_and_the_products_own_setting_saves_them() 
         "helps most: set `--appendonly yes",
     ];
     folder.says("test --faults power", 1, &words);
+}
+
+#[test]
+#[ignore = "slow: it runs a pipeline"]
+fn a_store_that_syncs_once_a_second_loses_messages_unless_a_provider_runs_it() {
+    needs_programs!();
+    let db = "db: { <<: *redis, command: redis-server --appendonly yes }";
+    let Some(own) = pipeline("db: *redis", db) else { return };
+    let lossy = row(&own, "test --faults power", 1);
+    assert!(lossy["trials"][0]["losses"]["writes"].as_u64() > Some(0), "{lossy}");
+    assert_eq!(lossy["remedies"][0]["then"]["losses"]["writes"], 0, "{lossy}");
+    let managed = pipeline(
+        "services:\n  broker: *redis\n  db: *redis",
+        &format!("x-hogwash: {{ managed: db }}\nservices:\n  broker: *redis\n  {db}"),
+    );
+    assert_eq!(row(&managed.unwrap(), "test --faults power", 0)["trials"][0]["losses"]["writes"], 0);
+}
+
+#[test]
+#[ignore = "slow: it takes the power several times"]
+fn a_server_that_saves_its_state_after_a_minute_comes_back_once_it_is_older() {
+    needs_programs!();
+    let state = "import os, threading\n\
+        is_lost = os.path.exists('/started') and not os.path.exists('/saved')\n\
+        save = lambda name: (open(name, 'w').close(), os.sync())\n\
+        save('/started')\n\
+        is_lost or threading.Timer(60, save, ['/saved']).start()\n";
+    let server = state.to_owned()
+        + &read("tests/files/replicas/server.py").replace("(200)", "(500 if is_lost else 200)");
+    let compose = "services:\n  web: { command: python3 -S /server.py, restart: always, ports: ['8000:8000'], volumes: ['./server.py:/server.py'] }\n";
+    let folder = Folder::with(&[("compose.yaml", compose), ("server.py", &server)]);
+    // The survey after the row takes the power of the young server.
+    let trial = &row(&folder, "test --faults power", 1)["trials"][0];
+    assert!(trial["back"]["unaided"].is_u64() && trial["age-ns"].as_u64() > Some(0), "{trial}");
 }
 
 /// An API that stores the paths of its POSTs, and reads them all for each GET. A checker echoes each first, and workers end without

@@ -328,9 +328,10 @@ impl Course {
     /// The messages that their carrier has taken, and that have no effect and no prospect of one. The marked one doesn't count.
     pub(super) fn lost_messages(&self, report: &RunReport) -> u64 {
         let law = report.laws.iter().find(|law| law.law.name == invariants::messages::LAW.name);
-        if law.is_none_or(|law| law.finding.verdict != Verdict::Violated) {
-            return 0;
-        }
+        if law.is_some_and(|law| law.finding.verdict == Verdict::Violated) { self.gone() } else { 0 }
+    }
+
+    fn gone(&self) -> u64 {
         let sent_before = |at_ns: u64| {
             self.messages.iter().rfind(|(_, one)| one.sent_ns().is_some_and(|sent| sent <= at_ns))
         };
@@ -349,5 +350,26 @@ impl Course {
                 && one.at(&[Hop::SetAside]).is_none()
         };
         self.messages.iter().filter(is_lost).count() as u64
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_message_without_its_effect_is_lost_only_once_the_consumers_have_passed_it() {
+        let gone = |later: &[&[Hop]]| {
+            let mut course = Course::new(&crate::plan_of("nodes.a.run = 'a'"));
+            let message = |steps: &&[Hop]| Message {
+                steps: [Hop::Sent, Hop::Confirmed].iter().chain(*steps).map(|step| (*step, 0)).collect(),
+                lacks_effect: !steps.contains(&Hop::Written),
+            };
+            course.messages.extend((0..).zip(later.iter().map(message)));
+            course.gone()
+        };
+        assert_eq!(gone(&[&[Hop::Written], &[Hop::Left], &[], &[]]), 0);
+        assert_eq!(gone(&[&[], &[Hop::Left], &[Hop::Written], &[]]), 1);
+        assert_eq!(gone(&[&[Hop::Written], &[Hop::Acknowledged]]), 1);
     }
 }

@@ -17,7 +17,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// The mark of the requests that hogwash adds to the load.
 const MARK: &str = "hogwash-deadly-mark";
-const WRITES_PER_KEY: &str = "workload.writes-per-key";
+const KEYS: &str = "workload.keys";
 /// The most writes, and the most reads, without a time limit.
 const OPERATIONS_MOST: usize = 3;
 /// The seconds in which a value must be sent, and those in which it may travel.
@@ -122,15 +122,12 @@ pub(super) fn find(bench: &Bench<'_>) -> Result<Found> {
     })
 }
 
-/// What gives each write of a built-in client a new key. A store may pass an update on as its difference from the old value.
+/// Twice the keys for built-in clients, who have written each of the usual ones before a question begins. So the marked write is the
+/// first of its key: a store may pass an update on as its difference from the old value.
 fn new_keys(bench: &Bench<'_>) -> Vec<(String, Setting)> {
-    let mut settings = bench.plan().settings.clone();
-    let is_open = settings.insert(WRITES_PER_KEY.to_owned(), "1".to_owned()).is_none();
-    // A broker's clients have no keys.
-    let fits = is_open
-        && Workload::of(&settings).has_own_data()
-        && bench.system.stack.check_settings(&settings).is_ok();
-    Vec::from_iter(fits.then(|| (WRITES_PER_KEY.to_owned(), Setting::Text("1".to_owned()))))
+    let keys = setting(bench.plan(), KEYS).parse::<u64>().ok();
+    let keys = keys.filter(|_| Workload::of(&bench.plan().settings).has_own_data());
+    Vec::from_iter(keys.map(|keys| (KEYS.to_owned(), Setting::Text((2 * keys).to_string()))))
 }
 
 /// The request of the load that has `value`. Questions begin at `start_ns`.
