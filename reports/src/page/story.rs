@@ -15,6 +15,7 @@ fn tone(step: &Step) -> &'static str {
     match step.what {
         What::Fault(_) | What::Faults { .. } | What::Push { .. } | What::Poison { .. } => "cause",
         What::TakesOver(_) => "turn",
+        What::Answers { ref operation, .. } if operation.ended_ns.is_none() => "cause",
         What::Answers { result: Done | Value(_), .. }
         | What::Applies { is_again: false, .. }
         | What::Ends { is_over: true, .. } => "fine",

@@ -384,11 +384,11 @@ impl Reader<'_> {
         if let Some(server) = server.filter(|_| stays_with(id).is_none()) {
             self.asked.entry(id).or_insert(server);
         }
+        let asked = self.asked.get(&id).copied().or(stays_with(id));
         let Record { operations, by_id, asked_ns, .. } = &mut self.record;
         stays_with(id).inspect(|server| _ = asked_ns.entry(*server).or_insert(event.at_ns));
         let (key, sent_ns) = (key.to_owned(), event.at_ns);
-        let new =
-            Operation { id, kind, key, sent_ns, attempts: 1, asked: server, ended_ns: None, server: None };
+        let new = Operation { id, kind, key, sent_ns, attempts: 1, asked, ended_ns: None, server: None };
         match by_id.get(&id).map(|index| &mut operations[*index]) {
             Some(known) if matches!(known.kind, Kind::Other(_)) => *known = new,
             // Only the last attempt of a read has an answer.

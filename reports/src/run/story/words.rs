@@ -110,6 +110,9 @@ pub(crate) fn label(step: &Step, plan: &Plan) -> String {
         What::Answers { operation, result: Found::Sum { amount, bound }, .. } => {
             format!("{} is {amount}, not {bound}", operation.key)
         }
+        What::Answers { operation, .. } if operation.ended_ns.is_none() => {
+            format!("no answer to {}", noun(operation))
+        }
         What::Answers { operation, .. } if operation.is_read() => format!("answers {}", noun(operation)),
         What::Answers { operation, .. } => format!("confirms {}", noun(operation)),
         What::Position { position, of, .. } => format!("{of} at position {position}"),
