@@ -221,7 +221,7 @@ mod tests {
         let ports =
             ["a", "b", "c"].map(|role| json!([role, 6666, "redis", (role != "a").then_some("READONLY")]));
         let settings = json!({ "scout": [0, ports, ["redis", 0]] }).to_string();
-        let link = |caller: &&str| {
+        let link = |&caller: &&str| {
             let (from, to) = caller.split_once(' ').unwrap_or((caller, "a"));
             json!({ "from": from, "to": to, "port": 6666, "protocol": "redis" })
         };

@@ -348,7 +348,7 @@ fn what_runs_unasked_is_no_suspect_unless_it_has_a_part_in_the_story() {
     let function = |(name, node, second, runs_unasked): (&str, &str, u64, bool)| {
         let function = json!({"name": name, "file": "", "places": [], "at-ns": second * 1_000_000_000, "node": node,
             "lacking": 1, "runs-unasked": runs_unasked});
-        serde_json::from_value(function).unwrap()
+        serde_json::from_value::<scenarios::twin::Function>(function).unwrap()
     };
     let all = [
         ("rehash", "db-1", 12, true),
@@ -358,7 +358,7 @@ fn what_runs_unasked_is_no_suspect_unless_it_has_a_part_in_the_story() {
         ("truncate", "db-2", 21, true),
     ];
     let mut comparison = scenarios::twin::Comparison::default();
-    comparison.functions = all.map(function).into();
+    comparison.functions.extend(all.map(function));
     crate::run::twin::follow(&mut comparison, &story, &plan);
     assert!(comparison.functions.iter().map(|one| &one.name).eq(["promote", "vote", "truncate"]));
 }
