@@ -75,8 +75,6 @@ pub struct RunReport {
     pub events: u64,
     /// Number of messages on the network.
     pub messages: u64,
-    /// Number of task polls.
-    pub polls: u64,
     /// Simulated time in nanoseconds.
     pub simulated_ns: u64,
     /// By node: CPU time used until load and faults ended, in nanoseconds.
@@ -337,7 +335,6 @@ impl Watching {
             digest: outcome.digest.clone(),
             events: outcome.events,
             messages: outcome.messages,
-            polls: outcome.polls,
             simulated_ns: outcome.simulated_ns,
             busy_ns: outcome.busy_ns.clone(),
             wall: Duration::ZERO,

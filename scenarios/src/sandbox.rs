@@ -213,7 +213,7 @@ pub(crate) fn run_stoppable(
         polls: Some(sandbox.budget.polls),
         fresh_chance: sandbox.fresh_chance.into_iter().collect(),
         trace: sandbox.trace,
-        progress: None,
+        ..Limits::default()
     };
     let (sender, receiver) = mpsc::channel();
     let (plan, stack, owned) = (plan.clone(), stack.clone(), sandbox.clone());

@@ -241,6 +241,7 @@ threading.Timer(9 if name == "west" else 0, store.serve_forever).start()
 "#;
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "it edits its own folder")]
 fn members_may_join_late_or_after_a_restart_and_their_redirections_show_the_leader() {
     needs_programs!();
     let folder = cluster_of(&format!("{REDIRECTING}{NODE}"), 7000, "");

@@ -315,24 +315,7 @@ fn observed(project: &mut Project, seen: &Seen) -> Result<Option<Tested>> {
     let doors = first.doors();
     let workload = match (&known, doors.first().and_then(|port| port.client.as_deref())) {
         (Some(group), None) => group.workload()?,
-        (_, client) => {
-            let address = |port: &&Port| format!("{}:{}", port.role, port.number);
-            let targets = if doors.is_empty() { first.roles() } else { doors.iter().map(address).collect() };
-            let ([user, password, database], target) = (&seen.login, targets.join(", "));
-            let client = client.unwrap_or(Workload::NONE.name);
-            let texts = [
-                ("client", client),
-                ("target", &target),
-                ("user", user),
-                ("password", password),
-                ("database", database),
-            ];
-            texts
-                .into_iter()
-                .filter(|(_, text)| !text.is_empty())
-                .map(|(key, text)| (key, quoted(text)))
-                .collect()
-        }
+        (_, client) => spoken(client, &doors, first, seen),
     };
     let mut managers = Vec::from_iter(managers(services).filter(|role| first.is_called_by(role)));
     let is_managed = !managers.is_empty() || rest.iter().any(|other| other.manages(first));
@@ -377,6 +360,27 @@ fn observed(project: &mut Project, seen: &Seen) -> Result<Option<Tested>> {
     }
     await_ports(&mut project.services, &doors);
     Ok(Some(tested))
+}
+
+/// The keys of `[workload]` for the `client` that speaks the protocol of the `doors` of the `first` group.
+fn spoken(
+    client: Option<&str>,
+    doors: &[&Port],
+    first: &peers::Group<'_>,
+    seen: &Seen,
+) -> Vec<(&'static str, String)> {
+    let address = |port: &&Port| format!("{}:{}", port.role, port.number);
+    let targets = if doors.is_empty() { first.roles() } else { doors.iter().map(address).collect() };
+    let ([user, password, database], target) = (&seen.login, targets.join(", "));
+    let client = client.unwrap_or(Workload::NONE.name);
+    let texts = [
+        ("client", client),
+        ("target", &target),
+        ("user", user),
+        ("password", password),
+        ("database", database),
+    ];
+    texts.into_iter().filter(|(_, text)| !text.is_empty()).map(|(key, text)| (key, quoted(text))).collect()
 }
 
 /// Lets clients wait for these `ports` of roles, unless a service waits for the role, and may be what makes it listen.

@@ -83,13 +83,12 @@ impl Call {
         let mut recorder = Recorder::new(None, vec![Box::new(laws.clone())]);
         events.into_iter().for_each(|event| recorder.record(event));
         let (digest, events, observers) = recorder.finish();
-        let (messages, polls, coverage, trace, power_losses) = Default::default();
+        let (messages, coverage, trace, power_losses) = Default::default();
         let busy_ns = vec![0; self.plan.nodes.len()];
         let outcome = Outcome {
             digest,
             events,
             messages,
-            polls,
             simulated_ns: at_ns,
             busy_ns,
             observers,

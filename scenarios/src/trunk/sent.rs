@@ -44,7 +44,7 @@ macro_rules! report {
     };
 }
 
-report!(digest events messages polls simulated_ns busy_ns nothing_served is_error outage power_losses coverage cut_off trace books);
+report!(digest events messages simulated_ns busy_ns nothing_served is_error outage power_losses coverage cut_off trace books);
 
 fn law_report((name, (finding, named)): (String, (Finding, bool)), plan: &Plan) -> LawReport {
     let law = invariants::laws_of(&plan.stack).find(|law| law.name == name).expect("a law of this stack");

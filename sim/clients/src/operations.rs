@@ -122,6 +122,12 @@ pub(super) enum Ask {
     Step(adapter::Step),
 }
 
+fn record_confirmed(settings: &Settings, key: &str, id: Id) {
+    watched::confirm(&settings.store, key, id);
+    record(Fact::Written { id });
+    record(Fact::Acknowledge { id });
+}
+
 impl Ask {
     fn words(&self) -> String {
         match self {
@@ -400,9 +406,7 @@ impl Caller {
                 }
                 watched::send(&settings.store, key, id, None);
                 timeout(left(), connection.delete(key)).await.map_err(unanswered)??;
-                watched::confirm(&settings.store, key, id);
-                record(Fact::Written { id });
-                record(Fact::Acknowledge { id });
+                record_confirmed(settings, key, id);
                 Digest::of(b"")
             }
             Ask::Write { key, value } => {
@@ -412,14 +416,10 @@ impl Caller {
                     record(Fact::Write { id, key, value: output, over });
                 }
                 watched::send(&settings.store, key, id, Some(output));
-                if let Err(trouble) = timeout(left(), connection.set(key, value)).await.map_err(unanswered)? {
-                    self.pool.keep_after(&trouble, settings, endpoint, connection);
-                    return Err(trouble);
-                }
+                let answer = timeout(left(), connection.set(key, value)).await.map_err(unanswered)?;
+                ((), connection) = self.pool.after(answer, settings, endpoint, connection)?;
                 connection.record_redirection(id);
-                watched::confirm(&settings.store, key, id);
-                record(Fact::Written { id });
-                record(Fact::Acknowledge { id });
+                record_confirmed(settings, key, id);
                 output
             }
             Ask::Read { key } => {
@@ -429,13 +429,9 @@ impl Caller {
                 record(Fact::Read { id, key: settings.name(key), session });
                 let expected = watched::expected(&settings.store, key);
                 let get = connection.get(key, settings.read_anywhere);
-                let found = match timeout(left(), get).await.map_err(unanswered)? {
-                    Ok(found) => found,
-                    Err(trouble) => {
-                        self.pool.keep_after(&trouble, settings, endpoint, connection);
-                        return Err(trouble);
-                    }
-                };
+                let answer = timeout(left(), get).await.map_err(unanswered)?;
+                let found;
+                (found, connection) = self.pool.after(answer, settings, endpoint, connection)?;
                 connection.record_redirection(id);
                 let values = Vec::from_iter(found.iter().map(|it| value::digest(it, settings.value_bytes)));
                 found.iter().for_each(|text| value::record_if_foreign(text, settings.value_bytes));

@@ -15,9 +15,12 @@ pub(super) const SCRAM_FIRST: &str = "n,,n=,r=hogwash";
 /// Hashing takes real time, which no timeout of the simulation ends.
 const ITERATIONS_MOST: u32 = 1_000_000;
 
+/// The keys of SCRAM, by their first round and the number of rounds.
+type Keys = BTreeMap<(Vec<u8>, u32), Vec<u8>>;
+
 thread_local! {
-    /// The keys of SCRAM, by their first round and the number of rounds. Clients log in again after each error.
-    static KEYS: RefCell<BTreeMap<(Vec<u8>, u32), Vec<u8>>> = RefCell::default();
+    /// Clients log in again after each error.
+    static KEYS: RefCell<Keys> = RefCell::default();
 }
 
 /// The client's last message in SCRAM with the hash `H` (RFC 7677), after the first ones of both; `None` if the server's is malformed.

@@ -56,19 +56,23 @@ impl Pool {
         lock(&self.idle).entry(endpoint.clone()).or_default().push(connection);
     }
 
-    /// Keeps a connection to a standby of PostgreSQL that has answered with `trouble`. Each new one costs the run a process, and
-    /// clients ask all standbys again and again during a failover.
-    pub(super) fn keep_after(
+    /// `answer` with its connection. One to a standby of PostgreSQL is kept after its refusal: each new one costs the run a process,
+    /// and clients ask all standbys again and again during a failover.
+    pub(super) fn after<T>(
         &self,
-        trouble: &Trouble,
+        answer: Result<T, Trouble>,
         settings: &Settings,
         endpoint: &Endpoint,
         connection: Connection,
-    ) {
-        if settings.is_spread
-            && matches!((&connection, trouble), (Connection::Postgres(_), Trouble::Unavailable(_)))
-        {
-            self.give_back(endpoint, connection);
+    ) -> Result<(T, Connection), Trouble> {
+        match (answer, connection) {
+            (Err(trouble @ Trouble::Unavailable(_)), kept @ Connection::Postgres(_))
+                if settings.is_spread =>
+            {
+                self.give_back(endpoint, kept);
+                Err(trouble)
+            }
+            (answer, connection) => Ok((answer?, connection)),
         }
     }
 }

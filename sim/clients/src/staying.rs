@@ -315,13 +315,8 @@ impl Staying {
             }
             record(Fact::Read { id, key: key.clone(), session: false });
             let expected = watched::expected(&settings.store, &key);
-            let found = match connection.get(&key, settings.read_anywhere).await {
-                Ok(found) => found,
-                Err(trouble) => {
-                    pool.keep_after(&trouble, settings, endpoint, connection);
-                    return None;
-                }
-            };
+            let answer = connection.get(&key, settings.read_anywhere).await;
+            let (found, mut connection) = pool.after(answer, settings, endpoint, connection).ok()?;
             connection.record_redirection(id);
             found.iter().for_each(|text| value::record_if_foreign(text, settings.value_bytes));
             let found = found.map(|text| value::digest(&text, settings.value_bytes));

@@ -4,7 +4,7 @@ use super::event_queue::QueuedEvent;
 use super::kernel::Kernel;
 use crate::rng;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 /// Limits of a run, and where its randomness is reseeded.
 #[derive(Clone, Debug, Default)]
@@ -14,6 +14,8 @@ pub struct Limits {
     pub stop: Option<Arc<AtomicBool>>,
     /// Maximum number of task polls. The only budget that catches a task which spins without time passing.
     pub polls: Option<u64>,
+    /// Gets the number of those polls when the run ends, unless that is a branch. It is the same on every host.
+    pub polled: Option<Arc<AtomicU64>>,
     /// Points at which randomness is reseeded, to explore other outcomes. Each replaces the one before.
     pub fresh_chance: Vec<FreshChance>,
     /// Whether to trace every random draw with its task: see [`trace`](crate::trace).
@@ -44,12 +46,14 @@ pub enum CutOff {
 pub(crate) struct Budget {
     stop: Option<Arc<AtomicBool>>,
     polls: u64,
-    pub(crate) spent: u64,
+    spent: u64,
+    polled: Option<Arc<AtomicU64>>,
 }
 
 impl Budget {
     pub(crate) fn new(limits: &Limits) -> Self {
-        Self { stop: limits.stop.clone(), polls: limits.polls.unwrap_or(u64::MAX), spent: 0 }
+        let (stop, polled) = (limits.stop.clone(), limits.polled.clone());
+        Self { stop, polls: limits.polls.unwrap_or(u64::MAX), spent: 0, polled }
     }
 
     /// Counts a poll; returns a reason to end the run, if any.
@@ -59,6 +63,14 @@ impl Budget {
         }
         self.spent += 1;
         (self.spent > self.polls).then_some(CutOff::Polls)
+    }
+}
+
+impl Drop for Budget {
+    fn drop(&mut self) {
+        if let Some(polled) = &self.polled {
+            polled.store(self.spent, Ordering::Relaxed);
+        }
     }
 }
 

@@ -44,8 +44,6 @@ pub struct Outcome {
     pub events: u64,
     /// Number of network messages.
     pub messages: u64,
-    /// Number of task polls: a measure of its work that is the same on every host.
-    pub polls: u64,
     /// Simulated duration in nanoseconds.
     pub simulated_ns: u64,
     /// CPU time by node, during load and faults, in nanoseconds.
@@ -226,10 +224,7 @@ fn run_here(
     memo::worlds::begin(seed);
     pulse.begin();
     let libc_answers = libc_calls::answer_from(Stream::named(seed, "entropy").next_u64());
-    let mut budget = Budget::new(limits);
-    let run = || {
-        tokio_rng::seeded(seed, || happen(plan, stack, deployment, recorder, (limits, &mut budget), pulse))
-    };
+    let run = || tokio_rng::seeded(seed, || happen(plan, stack, deployment, recorder, limits, pulse));
     let (cut_off, messages, world) = std::panic::catch_unwind(std::panic::AssertUnwindSafe(run))
         .unwrap_or_else(|payload| {
             forked::end(Err(panics::message(payload.as_ref())));
@@ -246,7 +241,6 @@ fn run_here(
         digest,
         events,
         messages,
-        polls: budget.spent,
         simulated_ns,
         busy_ns,
         observers,
@@ -266,7 +260,7 @@ fn happen(
     stack: &Arc<dyn Stack>,
     deployment: Arc<Deployment>,
     recorder: Recorder,
-    (limits, budget): (&Limits, &mut Budget),
+    limits: &Limits,
     pulse: &Pulse,
 ) -> (Option<CutOff>, u64, Kernel) {
     let boot = {
@@ -294,7 +288,7 @@ fn happen(
             over.store(true, Ordering::Relaxed);
         }
     });
-    let cut_off = executor::run(&mut rng, budget, pulse, || over.load(Ordering::Relaxed));
+    let cut_off = executor::run(&mut rng, &mut Budget::new(limits), pulse, || over.load(Ordering::Relaxed));
     let messages = kernel::with(|kernel| kernel.net.messages());
     // Drop them while the kernel exists, which their destructors use. Tasks that these start end at once.
     kernel::with(|kernel| kernel.nodes.iter_mut().for_each(|node| node.running = false));

@@ -7,7 +7,7 @@ use super::years;
 use crate::answer::{Answer, ClaimAnswer, Contributor};
 use crate::figures::Unit;
 use crate::file::Measure;
-use catalogue::spread::SharedCause;
+use catalogue::spread::{SharedCause, words};
 use sim::text::counted;
 
 /// The number of causes beside the three shared ones that get a bar of their own.
@@ -80,6 +80,20 @@ fn sum(causes: &[&Contributor]) -> f64 {
     causes.iter().map(|one| one.per_year).sum()
 }
 
+/// Names the roles that no run of poison has hit. The model gives them far more downtime than most runs show.
+fn unmeasured(answer: &Answer) -> Option<String> {
+    let row = answer.rows.iter().find(|row| row.cause == SharedCause::Poison && !row.trials.is_empty())?;
+    let has_run = |name: &str| row.trials.iter().any(|trial| words::roles(&trial.roles) == name);
+    let mut roles = Vec::from_iter(row.unjudged.iter().map(|one| one.role.clone()));
+    roles.retain(|name| !name.is_empty() && !has_run(name));
+    (!roles.is_empty()).then(|| {
+        format!(
+            "poison has no run for {}, so the total can only assume what it does there",
+            some_names(&roles, 3)
+        )
+    })
+}
+
 impl Picture {
     /// That of the measure of `claim`.
     pub(super) fn of(claim: &ClaimAnswer, answer: &Answer) -> Self {
@@ -126,7 +140,7 @@ impl Picture {
             let has = if grounds.single.len() == 1 { "has" } else { "each have" };
             format!("{} {has} one replica, so there is no P^N", some_names(&grounds.single, 3))
         });
-        let notes = guessed.into_iter().chain(single).collect();
+        let notes = guessed.into_iter().chain(single).chain(unmeasured(answer)).collect();
         Self { title, bars, notes, predicted: formula.map(say), total: total.map(say) }
     }
 

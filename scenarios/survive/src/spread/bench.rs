@@ -21,8 +21,9 @@ use sim::description::{self, Work, Workload};
 use sim::fault::{Deadly, Fault, Inject};
 use sim::history::Observer;
 use sim::plan::Plan;
-use sim::world::CutOff;
+use sim::world::{CutOff, Limits};
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 
 /// The seconds of the run that shows which processes end without any fault.
@@ -210,9 +211,11 @@ impl<'a> Bench<'a> {
         let course = Arc::new(Mutex::new(Course::new(&plan)));
         let watching = Arc::new(Mutex::new(Watching::new(&plan, vec![slot], &system.idle, Arc::default())));
         let budget = Budget { polls: polls.min(system.budget.polls), ..system.budget };
+        let polled = Arc::new(AtomicU64::new(0));
         let (report, cut) = system.watched_within(budget, &Arc::default(), |limits| {
             let observers: Vec<Box<dyn Observer>> =
                 vec![Box::new(Recorder(course.clone())), Box::new(Watcher(watching.clone()))];
+            let limits = Limits { polled: Some(polled.clone()), ..limits };
             let options = Options { store: Some(&system.store), observers, limits, ..Options::default() };
             runner::run(&plan, system.stack, options)
         })?;
@@ -237,7 +240,7 @@ impl<'a> Bench<'a> {
             window,
             seen,
             lost,
-            polls: report.polls,
+            polls: polled.load(Ordering::Relaxed),
             seed: plan.seed,
             run: report.stored.map(|stored| stored.name()),
         })
