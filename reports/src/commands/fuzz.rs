@@ -33,7 +33,7 @@ use scenarios::store::Store;
 use serde_json::{Value, json};
 use sim::text::{counted, harmless};
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 pub(crate) fn fuzz(program: &Program, arguments: &FuzzArgs) -> Result<Exit> {
@@ -161,9 +161,12 @@ fn show_software(program: &Program, batch: &Batch, is_sweep: bool) -> Result<()>
 fn select(program: &Program, arguments: &FuzzArgs, suites: Option<&suite::Suites<'_>>) -> Result<Selection> {
     let faults = if arguments.sweep { Faults::OfOneStyle } else { Faults::All };
     let (flags, overrides) = (&arguments.compose, &arguments.overrides());
-    let import = |word: &str| match arguments.from.as_deref().filter(|old| Path::new(old).exists()) {
-        Some(old) => crate::compose::rolled_out(program, [old, word], flags, overrides),
-        None => crate::compose::scenario(program, word, flags, faults, overrides),
+    let import = |word: &str| {
+        #[cfg(not(hogwash_lean))]
+        if let Some(old) = arguments.from.as_deref().filter(|old| std::path::Path::new(old).exists()) {
+            return crate::compose::rolled_out(program, [old, word], flags, overrides);
+        }
+        crate::compose::scenario(program, word, flags, faults, overrides)
     };
     if let Some(suites) = suites {
         let selection = selection::select(program.stack.as_ref(), &suites.files(), &[], import)?;

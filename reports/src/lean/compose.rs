@@ -33,15 +33,6 @@ pub(crate) fn scenario(
     bail!(programs::effects::lean_lacks(&format!("the importer for `{word}`")))
 }
 
-pub(crate) fn rolled_out(
-    program: &Program,
-    [_, new]: [&str; 2],
-    flags: &ComposeArgs,
-    overrides: &[(String, String)],
-) -> Result<Scenario> {
-    scenario(program, new, flags, Faults::OfOneStyle, overrides)
-}
-
 pub(crate) fn add_map(_: &Program, scenario: &mut Scenario, _: &[(String, String)]) -> Result<()> {
     match scenario.settings.contains_key(sim::description::map::Map::KEY) {
         true => bail!(programs::effects::lean_lacks("the key `map`")),
