@@ -115,7 +115,8 @@ impl<'a> Pusher<'a> {
             let usual = self.control(mistake)?;
             if (usual.is_failing || usual.is_stalled) && signs.has_falls == usual.has_falls {
                 return void("it doesn't serve again after a restart, even with the right values");
-            } else if usual.has_loss {
+            } else if usual.any() || usual.has_falls {
+                // Replicas that don't return with the right value can't show that they would have kept their data.
                 (signs.has_loss, trial.losses.writes, trial.losses.are_half_done) = (false, 0, false);
             }
         }
